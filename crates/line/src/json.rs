@@ -103,7 +103,8 @@ fn object_range(line: &[u8]) -> Option<Range<usize>> {
 /// Calls `each` with every field of the object at `place`. Returns whether it is valid; if not, `each` may
 /// already have been called.
 pub(crate) fn for_each_place(line: &[u8], place: Range<usize>, each: &mut FieldCallback<'_>) -> bool {
-    let mut tokens = JsonTokenizer::starting_at(&line[..place.end], place.start);
+    let mut tokens = JsonTokenizer::new(&line[..place.end]);
+    tokens.seek(place.start);
     let is_object = tokens.token() == (JsonToken::Object, place.start);
     let mut walker = JsonWalker { tokens, keys: Vec::new(), each };
     is_object && walker.members().is_ok() && walker.tokens.position() == place.end

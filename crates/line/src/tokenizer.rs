@@ -66,6 +66,11 @@ impl<'t, T: ?Sized + AsRef<[u8]>> JsonTokenizer<'t, T> {
         Self { text, at: 0, is_opened: false }
     }
 
+    /// Continues at an offset where a value starts.
+    pub const fn seek(&mut self, at: usize) {
+        (self.at, self.is_opened) = (at, false);
+    }
+
     /// Returns the offset of the next byte.
     #[must_use]
     pub const fn position(&self) -> usize {
@@ -132,10 +137,6 @@ impl<'t, T: ?Sized + AsRef<[u8]>> JsonTokenizer<'t, T> {
 }
 
 impl<'t> JsonTokenizer<'t, [u8]> {
-    pub(crate) const fn starting_at(text: &'t [u8], at: usize) -> Self {
-        Self { text, at, is_opened: false }
-    }
-
     /// Skips a value without validating its content. `start` is after the opening quote of a string.
     #[inline]
     pub(crate) fn skip(&mut self, start: usize, syntax: ValueSyntax) -> Result<Range<usize>, JsonError> {

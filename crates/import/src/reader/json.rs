@@ -1,6 +1,6 @@
 //! Parses one NDJSON line into the keys and values of an entry.
 //!
-//! The syntax is strict. Strings without escapes are borrowed, numbers keep their digits, and arrays stay text.
+//! The syntax is strict. Strings without escapes are borrowed, and numbers and arrays keep their text.
 
 use crate::batch::LineRejectionReason;
 use crate::entry::{
@@ -205,11 +205,17 @@ impl<'a> Object<'a> {
 
     fn nested(&mut self, name: &str) -> Result<(), ObjectError> {
         let outer = std::mem::replace(&mut self.path, format!("{name}."));
+        let start = self.tokens.position();
         self.levels += 1;
-        self.members()?;
+        let result = self.members();
         self.levels -= 1;
         self.path = outer;
-        Ok(())
+        if let Err(ObjectError::Rejected(_)) = result {
+            // A syntax error takes precedence, because the line may then be read as text.
+            self.tokens.seek(start);
+            skip_value(&mut self.tokens)?;
+        }
+        result
     }
 }
 

@@ -247,6 +247,7 @@ fn flattened_size_is_bounded() {
     let line = format!("{{\"body\":\"x\",\"{}\":{{\"k\":1{leaves}}}}}", "p".repeat(ENTRY_BYTES_MAX / 100));
     assert!(line.len() < 100_000);
     assert_eq!(read(&line).unwrap_err().reason, LineRejectionReason::EntryTooLarge);
+    assert_eq!(read(&line[..line.len() - 3]).unwrap_err().reason, LineRejectionReason::InvalidJson);
 }
 
 proptest! {
