@@ -195,7 +195,7 @@ impl SegmentCache {
 
     /// Returns the cached result of a plan on a segment.
     #[must_use]
-    pub fn plan_state(&self, key: PlanStateKey) -> Option<Arc<Vec<u8>>> {
+    pub fn plan_state(&self, key: &PlanStateKey) -> Option<Arc<Vec<u8>>> {
         self.memory.get(&key.0)
     }
 

@@ -156,17 +156,20 @@ impl Round {
 
     /// Removes the units whose state is cached, and returns their merged state.
     fn take_cached(&self, units: &mut Vec<(&LeafTask, LeafPart)>) -> Option<State> {
-        let (timer, before) = (StageTimer::start("state cache"), units.len());
+        let (timer, before, mut rows) = (StageTimer::start("state cache"), units.len(), 0);
         let mut state = self.plan.empty_state();
         let cached = |task: &LeafTask, part: LeafPart| {
             let (key, first_bucket) = self.cache_key(task, part)?;
-            self.plan.decode_state(&self.context.segments().plan_state(key)?, first_bucket)
+            self.plan.decode_state(&self.context.segments().plan_state(&key)?, first_bucket)
         };
         units.retain(|(task, part)| {
-            cached(task, *part).map(|found| self.plan.merge(&mut state, found, &self.memory)).is_none()
+            let Some(found) = cached(task, *part) else { return true };
+            self.plan.merge(&mut state, found, &self.memory);
+            rows += task.leaf.rows / part.count as u64;
+            false
         });
         (units.len() < before).then(|| {
-            timer.finish((before - units.len()) as u64);
+            timer.finish(rows);
             state
         })
     }
@@ -180,7 +183,9 @@ impl Round {
         is_caching: &AtomicBool,
     ) -> Result<(), QueryError> {
         let key = is_caching.load(Ordering::Relaxed).then(|| self.cache_key(task, part));
-        let Some((key, first_bucket)) = key.flatten() else {
+        let segments = self.context.segments();
+        let Some((key, first_bucket)) = key.flatten().filter(|(key, _)| segments.plan_state(key).is_none())
+        else {
             return self.collect(task, &namespace.expr, part, state);
         };
         let mut found = self.plan.empty_state();
@@ -188,11 +193,13 @@ impl Round {
         // The state of a stopped query is incomplete.
         usage::check()?;
         if !self.plan.is_cacheable(&found, leaf.rows / part.count as u64) {
+            // The other states are probably too large as well. The empty entry lets the next query try them.
             is_caching.store(false, Ordering::Relaxed);
+            segments.keep_plan_state(key, &[]);
         } else if let Some(bytes) = self.plan.encode_state(&found, first_bucket)
             && bytes.len() <= CACHED_STATE_BYTES_MAX
         {
-            self.context.segments().keep_plan_state(key, &bytes);
+            segments.keep_plan_state(key, &bytes);
         }
         self.plan.merge(state, found, &self.memory);
         Ok(())
