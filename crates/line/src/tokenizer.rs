@@ -15,6 +15,8 @@ const WORD_BYTES: ByteClass<5> = ByteClass([*b"++", *b"-.", *b"09", *b"AZ", *b"a
 pub enum JsonError {
     #[error("the line is not a JSON object")]
     NotObject,
+    #[error("expected an object, got an array")]
+    UnexpectedArray,
     #[error("expected a quoted object key")]
     Key,
     #[error("expected ':' after an object key")]

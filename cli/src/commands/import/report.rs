@@ -301,7 +301,8 @@ pub(super) fn advice(outcome: &ImportOutcome) -> &'static str {
     let commonest = reasons.iter().max_by_key(|(_, count)| **count).map_or("", |(reason, _)| reason.as_str());
     let is_array = || {
         let samples = outcome.read.iter().flat_map(|(_, summary)| summary.rejected.samples());
-        samples.into_iter().any(|sample| sample.detail.contains("sequence"))
+        let error = siltstone_line::JsonError::UnexpectedArray.to_string();
+        samples.into_iter().any(|sample| sample.detail.starts_with(&error))
     };
     match commonest {
         "namespace_missing" | "missing_namespace" => {

@@ -140,10 +140,11 @@ struct Object<'a> {
 
 impl<'a> Object<'a> {
     fn read(&mut self, line: &str) -> Result<(), ObjectError> {
-        if self.tokens.peek() != Some(b'{') {
-            return Err(JsonError::NotObject.into());
+        match self.tokens.peek() {
+            Some(b'{') => self.members()?,
+            Some(b'[') => return Err(JsonError::UnexpectedArray.into()),
+            _ => return Err(JsonError::NotObject.into()),
         }
-        self.members()?;
         match self.tokens.peek() {
             Some(_) => Err(JsonError::Trailing.into()),
             // The tokenizer skips a form feed as whitespace.
