@@ -7,8 +7,9 @@
 //! As in patterns, a number is any alphanumeric run that contains a digit, so a line and its pattern parse
 //! identically.
 
-use crate::json::{is_run, text_end};
+use crate::json::is_run;
 use crate::proxy;
+use crate::tokenizer::text_end;
 use memchr::memmem::Finder;
 use std::ops::Range;
 use std::sync::LazyLock;

@@ -3,15 +3,11 @@
 use crate::tokenizer::{JsonError, JsonToken, JsonTokenizer};
 use crate::value_syntax::ValueSyntax;
 use siltstone_core::Value;
-use siltstone_core::bytes::ByteClass;
 pub(crate) use siltstone_core::pattern::is_run;
 use std::ops::Range;
 
 /// Objects nested deeper than this are kept as JSON text, because such paths are impractical to query.
 const FLATTENED_LEVELS_MAX: usize = 16;
-
-/// The bytes of a number or another unquoted value.
-const BARE_BYTES: ByteClass<6> = ByteClass([*b"++", *b"-.", *b"09", *b"AZ", *b"az", [0x80, 0xff]]);
 
 /// A callback for each field: the ranges of its keys (outermost first), the range of its value, and the
 /// value's syntax.
@@ -137,55 +133,5 @@ impl JsonWalker<'_, '_, '_> {
         };
         (self.each)(&self.keys, self.tokens.skip(start, syntax)?, syntax);
         Ok(())
-    }
-}
-
-/// Returns the end of the quoted string that starts at `at`, including the quotes, or `None` if there is none
-/// or it is unterminated.
-#[inline]
-#[must_use]
-pub fn text_end(text: &[u8], at: usize) -> Option<usize> {
-    text.get(at).filter(|byte| **byte == b'"')?;
-    Some(closing_quote(text, at + 1)? + 1)
-}
-
-#[inline(always)]
-fn closing_quote(text: &[u8], mut at: usize) -> Option<usize> {
-    loop {
-        at = ByteClass([[b'"'; 2], [b'\\'; 2]]).find(text, at..text.len())?;
-        if text[at] == b'"' {
-            return Some(at);
-        }
-        at = text.len().min(at + 2);
-    }
-}
-
-/// Returns the end of a string's content, an array, an object or an unquoted value, if one starts at `at`.
-#[inline(always)]
-pub(crate) fn value_end(text: &[u8], at: usize, syntax: ValueSyntax) -> Option<usize> {
-    match syntax {
-        ValueSyntax::JsonText => closing_quote(text, at),
-        ValueSyntax::JsonNested => matches!(text[at..], [b'[' | b'{', ..]).then(|| nested_end(text, at))?,
-        _ => Some(BARE_BYTES.skip(text, at..text.len())).filter(|end| (at + 1..text.len()).contains(end)),
-    }
-}
-
-/// Returns the end of the array or object that starts at `at`. Bracket types are not matched.
-fn nested_end(text: &[u8], mut at: usize) -> Option<usize> {
-    let mut depth = 0_usize;
-    loop {
-        match text.get(at)? {
-            b'"' => {
-                at = text_end(text, at)?;
-                continue;
-            }
-            b'{' | b'[' => depth += 1,
-            b'}' | b']' => depth -= 1,
-            _ => {}
-        }
-        at += 1;
-        if depth == 0 {
-            return Some(at);
-        }
     }
 }

@@ -37,7 +37,7 @@ mod value_syntax;
 pub use access::is_access_field;
 pub use colored::may_have_colored_fields;
 pub use entry::{complete_entry, severity_of_fields};
-pub use json::{json_elements, json_fields, object_in, text_end};
+pub use json::{json_elements, json_fields, object_in};
 pub use keys::{ConventionalKeys, HeaderKey, HeaderKeys, KeyRole, RAW_LINE_KEYS, SEVERITY_KEYS, TIME_KEYS};
 pub use logfmt::{LogfmtPair, LogfmtPairs, is_logfmt, logfmt};
 pub use mask::{mask, masked_pattern, masked_ranges, pattern_of_line};
@@ -50,7 +50,7 @@ pub use proxy::proxied_call;
 pub use reader::{LineContext, LineFormat, LineHeader, LinePrefix, read_line, read_usual_line};
 pub use scanner::{FIELD_NAME_BYTES_MAX, FieldScanner, LineField};
 pub use timings::is_timing_field;
-pub use tokenizer::{JsonError, JsonToken, JsonTokenizer};
+pub use tokenizer::{JsonError, JsonToken, JsonTokenizer, text_end};
 pub use trace::{TraceKind, trace_at_start};
 pub use value_syntax::{ValueSyntax, json_escape};
 

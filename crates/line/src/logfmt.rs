@@ -1,6 +1,7 @@
 //! Parses logfmt `key=value` pairs: `level=error msg="connection refused" took=12ms`.
 
-use crate::json::{is_run, text_end};
+use crate::json::is_run;
+use crate::tokenizer::text_end;
 use crate::value_syntax::ValueSyntax;
 use siltstone_core::Value;
 use siltstone_core::bytes::ByteClass;

@@ -4,9 +4,9 @@
 //! `logcli`, `stern` and `docker compose logs`; RFC 3164; the CRI logging format; and the log formats of Gin,
 //! uWSGI, HAProxy, AWS load balancers and MySQL's slow query log.
 
-use crate::json::text_end;
 use crate::logfmt::starts_with_pair;
 use crate::severity::klog;
+use crate::tokenizer::text_end;
 use crate::trace::trace_at_start;
 
 /// Kubernetes names have up to 253 characters.

@@ -8,7 +8,8 @@
 use crate::access::{
     AccessPlaces, is_number, is_time, method_and_path, quoted_after_space, word_after_space, word_before,
 };
-use crate::json::{is_run, text_end};
+use crate::json::is_run;
+use crate::tokenizer::text_end;
 use memchr::memmem::Finder;
 use std::ops::Range;
 use std::sync::LazyLock;

@@ -4,7 +4,7 @@
 //! trie, and parses keys only for a line that leaves it.
 
 use crate::value_syntax::ValueSyntax;
-use crate::{access, json, logfmt};
+use crate::{access, json, logfmt, tokenizer};
 use siltstone_core::bytes::has_at;
 use std::cell::OnceCell;
 use std::ops::Range;
@@ -182,7 +182,7 @@ impl FieldScanner {
             match child.syntax {
                 // An object in the place of an array has fields.
                 Some(ValueSyntax::JsonNested) if text.get(start) != Some(&b'[') => None,
-                Some(syntax) => Some(Some((start..json::value_end(text, start, syntax)?, syntax))),
+                Some(syntax) => Some(Some((start..tokenizer::value_end(text, start, syntax)?, syntax))),
                 None => (start == text.len()).then_some(None),
             }
         }) {
