@@ -219,14 +219,14 @@ pub(crate) fn decode(
     mut each: impl FnMut(u32, u32) -> bool,
 ) -> Result<(), SegmentError> {
     let chunks = chunks.max(1) as u64;
-    for_each_value(page, version, |value| each((value / chunks) as u32, (value % chunks) as u32))
+    for_each_value(page, version, 0, |value| each((value / chunks) as u32, (value % chunks) as u32))
 }
 
 /// Returns the ordinals of the chunks that a page has for a hash.
 pub(crate) fn look_up(page: &[u8], chunks: usize, version: u32, hash: u32) -> Result<Vec<u32>, SegmentError> {
     let (wanted, mut ordinals) =
         (u64::from(hash) * chunks as u64..(u64::from(hash) + 1) * chunks as u64, Vec::new());
-    for_each_value(page, version, |value| {
+    for_each_value(page, version, wanted.start, |value| {
         if wanted.contains(&value) {
             ordinals.push((value - wanted.start) as u32);
         }
@@ -235,7 +235,13 @@ pub(crate) fn look_up(page: &[u8], chunks: usize, version: u32, hash: u32) -> Re
     Ok(ordinals)
 }
 
-fn for_each_value(page: &[u8], version: u32, mut each: impl FnMut(u64) -> bool) -> Result<(), SegmentError> {
+/// Calls `each` with a page's entries in order, until it returns `false`. May omit those below `from`.
+fn for_each_value(
+    page: &[u8],
+    version: u32,
+    from: u64,
+    mut each: impl FnMut(u64) -> bool,
+) -> Result<(), SegmentError> {
     let mut cursor = Cursor::new(BLOCK, page);
     let (count, mut value, shift) = (
         cursor.varint()?,
@@ -249,14 +255,23 @@ fn for_each_value(page: &[u8], version: u32, mut each: impl FnMut(u64) -> bool) 
         rest.first_chunk().map_or_else(padded, |word| u64::from_le_bytes(*word)) >> (at % 8)
     };
     let mut was_short = false;
-    for left in (0..count).rev() {
+    let mut left = count;
+    while left > 0 {
+        let mut bits = word(at);
+        // A key that is in consecutive chunks has two set bits for each.
+        let run = u64::from(bits.trailing_ones().min(WORD_BITS) / 2);
+        if was_short && run > 1 && run < left && value.saturating_add(run) < from {
+            (left, value, at) = (left - run, value + run, at + 2 * run as usize);
+            continue;
+        }
+        left -= 1;
         if !each(value) || left == 0 {
             break;
         }
-        let is_gamma = was_short && word(at) & 1 == 1;
+        let is_gamma = was_short && bits & 1 == 1;
         at += usize::from(was_short);
+        bits >>= u32::from(was_short);
         let start = at;
-        let mut bits = word(at);
         while bits.trailing_zeros() >= WORD_BITS && at < 8 * bytes.len() {
             at += WORD_BITS as usize;
             bits = word(at);
@@ -310,6 +325,19 @@ mod tests {
     fn a_key_that_most_chunks_have_takes_few_bits() {
         let entries = (0..10).flat_map(|key| (0..100).map(move |ordinal| id_entry(key << 18, ordinal)));
         assert!(encode(entries.collect(), 100, 4).bytes.len() < 1_000 * 3 / 8);
+    }
+
+    #[test]
+    fn a_lookup_after_a_run_of_consecutive_chunks_finds_all_of_its_own() {
+        for chunks in 1..100 {
+            // The run of the first key continues with those of the next two.
+            let keys = [(7, 0..chunks), (8, 0..chunks), (9, 0..chunks / 2), (10, chunks / 2..chunks)];
+            let entries = keys.iter().flat_map(|(hash, all)| all.clone().map(|at| id_entry(*hash, at)));
+            let page = encode(entries.collect(), chunks as usize, 4).bytes;
+            for (hash, all) in keys.into_iter().chain([(11, 0..0)]) {
+                assert_eq!(look_up(&page, chunks as usize, 4, hash).unwrap(), Vec::from_iter(all));
+            }
+        }
     }
 
     proptest! {
