@@ -2,13 +2,11 @@
 
 use super::erased::State;
 use super::{LeafTask, QueryError, Round};
-use crate::plan::{CACHED_STATE_BYTES_MAX, CollectorKey, LeafInput};
+use crate::plan::LeafInput;
 use parking_lot::Mutex;
 use rustc_hash::FxHashSet;
 use siltstone_query::{Expr, TimeRange};
-use siltstone_runtime::cluster::encode;
-use siltstone_runtime::read::PlanStateKey;
-use siltstone_runtime::usage::{self, StageTimer};
+use siltstone_runtime::usage;
 use siltstone_segment::{LeafPart, TimeOrder};
 use std::cmp::Reverse;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -130,7 +128,8 @@ impl Round {
             return Ok(());
         }
         if range.covers(leaf.bounds_ns) {
-            return self.collect_and_cache(task, part, state, is_caching);
+            let collect = |state: &mut State| self.collect(task, &namespace.expr, part, state);
+            return self.collect_and_cache(task, part, state, is_caching, collect);
         }
         self.collect(
             task,
@@ -138,71 +137,6 @@ impl Round {
             part,
             state,
         )
-    }
-
-    /// Returns the key of a unit's state and its first bucket, if it may be cached.
-    fn cache_key(
-        &self,
-        LeafTask { namespace, leaf }: &LeafTask,
-        part: LeafPart,
-    ) -> Option<(PlanStateKey, i64)> {
-        let is_covered = namespace.range.intersect(&self.range).covers(leaf.bounds_ns);
-        let segment = leaf.segment().filter(|_| is_covered && leaf.index().is_none())?;
-        let CollectorKey { parameters, first_bucket } = self.plan.cache_key(leaf.rows, leaf.bounds_ns)?;
-        let input = (&*namespace.name, &namespace.expr, leaf.deleted.version(), part.index, part.count);
-        let key = encode(&(self.plan.name(), &*parameters, input)).ok()?;
-        Some((PlanStateKey::new(segment.id, &key), first_bucket))
-    }
-
-    /// Removes the units whose state is cached, and returns their merged state.
-    fn take_cached(&self, units: &mut Vec<(&LeafTask, LeafPart)>) -> Option<State> {
-        let (timer, before, mut rows) = (StageTimer::start("state cache"), units.len(), 0);
-        let mut state = self.plan.empty_state();
-        let cached = |task: &LeafTask, part: LeafPart| {
-            let (key, first_bucket) = self.cache_key(task, part)?;
-            self.plan.decode_state(&self.context.segments().plan_state(&key)?, first_bucket)
-        };
-        units.retain(|(task, part)| {
-            let Some(found) = cached(task, *part) else { return true };
-            self.plan.merge(&mut state, found, &self.memory);
-            rows += task.leaf.rows / part.count as u64;
-            false
-        });
-        (units.len() < before).then(|| {
-            timer.finish(rows);
-            state
-        })
-    }
-
-    /// Adds the matches of a leaf that is entirely within the time range.
-    fn collect_and_cache(
-        &self,
-        task @ LeafTask { namespace, leaf }: &LeafTask,
-        part: LeafPart,
-        state: &mut State,
-        is_caching: &AtomicBool,
-    ) -> Result<(), QueryError> {
-        let key = is_caching.load(Ordering::Relaxed).then(|| self.cache_key(task, part));
-        let segments = self.context.segments();
-        let Some((key, first_bucket)) = key.flatten().filter(|(key, _)| segments.plan_state(key).is_none())
-        else {
-            return self.collect(task, &namespace.expr, part, state);
-        };
-        let mut found = self.plan.empty_state();
-        self.collect(task, &namespace.expr, part, &mut found)?;
-        // The state of a stopped query is incomplete.
-        usage::check()?;
-        if !self.plan.is_cacheable(&found, leaf.rows / part.count as u64) {
-            // The other states are probably too large as well. The empty entry lets the next query try them.
-            is_caching.store(false, Ordering::Relaxed);
-            segments.keep_plan_state(key, &[]);
-        } else if let Some(bytes) = self.plan.encode_state(&found, first_bucket)
-            && bytes.len() <= CACHED_STATE_BYTES_MAX
-        {
-            segments.keep_plan_state(key, &bytes);
-        }
-        self.plan.merge(state, found, &self.memory);
-        Ok(())
     }
 
     fn collect(

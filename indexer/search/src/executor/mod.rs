@@ -11,6 +11,7 @@ mod local;
 mod peer;
 mod remote;
 mod scatter;
+mod state_cache;
 
 pub use error::QueryError;
 pub use peer::join;
