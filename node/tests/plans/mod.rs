@@ -19,8 +19,10 @@ use data::Choices;
 use scenario::{Scenario, random_view, request};
 use siltstone_core::ErrorKind;
 use siltstone_runtime::cluster::{PeerError, PeerMethod};
+use siltstone_search::native::DeleteParams;
+use siltstone_search::view::ViewConfig;
 use siltstone_testkit::Rng;
-use siltstone_testkit_system::admin;
+use siltstone_testkit_system::{admin, query_in};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
@@ -105,6 +107,22 @@ fn segments_of_several_chunks_give_the_same_results() {
             metrics::check_random(scenario, random).await;
         }
     });
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_delete_invalidates_cached_states() {
+    let scenario = Scenario::start(0, &mut Rng::new(0), ViewConfig::default(), true).await;
+    let (engine, query) =
+        (&scenario.targets[0].engine, query_in(&["shop"], "refused | stats max(ms) by pod"));
+    let groups = async || engine.table(&admin(), query.clone().into()).await.unwrap().found.rows.len();
+    assert_ne!(groups().await, 0);
+    let stages = engine.analyze(&admin(), query.clone()).await.unwrap().found.stages;
+    assert!(stages.iter().any(|stage| stage.name == "state cache"));
+
+    let params =
+        DeleteParams { namespace: "shop".to_owned(), query: "refused".to_owned(), ..DeleteParams::default() };
+    engine.delete(&admin(), params).await.unwrap();
+    assert_eq!(groups().await, 0);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
