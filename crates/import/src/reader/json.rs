@@ -142,7 +142,10 @@ impl<'a> Object<'a> {
     fn read(&mut self, line: &str) -> Result<(), ObjectError> {
         match self.tokens.peek() {
             Some(b'{') => self.members()?,
-            Some(b'[') => return Err(JsonError::UnexpectedArray.into()),
+            // Plain text such as `[INFO] started` is not an array.
+            Some(b'[') if matches!(line.trim_ascii()[1..].trim_ascii().as_bytes(), [] | [b'{', ..]) => {
+                return Err(JsonError::UnexpectedArray.into());
+            }
             _ => return Err(JsonError::NotObject.into()),
         }
         match self.tokens.peek() {
@@ -212,7 +215,7 @@ impl<'a> Object<'a> {
         self.levels -= 1;
         self.path = outer;
         if let Err(ObjectError::Rejected(_)) = result {
-            // A syntax error takes precedence, because the line may then be read as text.
+            // A syntax error within this object takes precedence, as within an array.
             self.tokens.seek(start);
             skip_value(&mut self.tokens)?;
         }

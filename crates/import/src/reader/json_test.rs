@@ -201,6 +201,12 @@ fn a_mapping_reaches_into_nested_objects_and_dotted_keys() {
 }
 
 #[test]
+fn bracketed_text_is_not_reported_as_an_array() {
+    let is_array = |line| read(line).unwrap_err().detail.contains("array");
+    assert_eq!(["[INFO] started", " [ {\"body\":1}]", "["].map(is_array), [false, true, true]);
+}
+
+#[test]
 fn non_object_lines_are_rejected_with_column() {
     for (line, column) in [
         ("[1]", 1),
