@@ -393,7 +393,7 @@ mod tests {
 
         #[test]
         fn any_page_is_decoded_or_rejected(
-            page in prop::collection::vec(any::<u8>(), 0..40),
+            page in prop::collection::vec(prop_oneof![any::<u8>(), 0..9_u8, Just(0xff)], 0..40),
             version in 3..=4_u32,
         ) {
             let mut entries = 0;
@@ -402,6 +402,7 @@ mod tests {
                 true
             });
             prop_assert!(entries <= 8 * page.len());
+            prop_assert!(look_up(&page, 3, version, 40).map_or(0, |found| found.len()) <= 3);
         }
     }
 }
