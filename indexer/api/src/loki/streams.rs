@@ -47,6 +47,10 @@ const SERVICES: [&str; 13] = [
     "kubernetes_container_name",
 ];
 
+/// Lines with equal structured metadata, such as a level, share their attributes. A stream remembers only a
+/// few variants, because metadata with an id never repeats.
+const VARIANTS_MAX: usize = 8;
+
 /// Name-value pairs.
 pub(super) type Pairs = Vec<(String, String)>;
 
@@ -78,9 +82,22 @@ pub(super) fn arrivals_of(
     for PushedStream { labels, lines } in streams {
         let (shared, names) = shared_of(labels);
         memory.add((shared.memory_bytes() - size_of::<Entry>()).saturating_mul(lines.len()))?;
-        arrivals.extend(
-            lines.into_iter().map(|line| IncomingEntry::from(entry_of(&shared, &names, line, now_ns))),
-        );
+        let mut variants: Vec<(Pairs, Entry)> = Vec::new();
+        arrivals.extend(lines.into_iter().map(|PushedLine { timestamp_ns, text, metadata }| {
+            let fields = if metadata.is_empty() {
+                shared.clone()
+            } else if let Some((_, fields)) = variants.iter().find(|(known, _)| *known == metadata) {
+                fields.clone()
+            } else if variants.len() < VARIANTS_MAX {
+                let mut fields = with_metadata(shared.clone(), &names, metadata.clone());
+                fields.attributes = EntryAttributes::shared(fields.attributes.into_iter().collect());
+                variants.push((metadata, fields.clone()));
+                fields
+            } else {
+                with_metadata(shared.clone(), &names, metadata)
+            };
+            IncomingEntry::from(entry_of(fields, timestamp_ns, text, now_ns))
+        }));
     }
     Ok(arrivals)
 }
@@ -95,7 +112,7 @@ pub fn entry_of_loki_export(
     now_ns: i64,
 ) -> Entry {
     let (shared, names) = shared_of(labels);
-    entry_of(&shared, &names, PushedLine { timestamp_ns, text: text.into(), metadata }, now_ns)
+    entry_of(with_metadata(shared, &names, metadata), timestamp_ns, text.into(), now_ns)
 }
 
 /// Returns the fields shared by all entries of a stream, and the sorted names of its labels.
@@ -132,9 +149,7 @@ fn shared_of(mut labels: Pairs) -> (Entry, Vec<String>) {
     (entry, names)
 }
 
-fn entry_of(shared: &Entry, labels: &[String], line: PushedLine, now_ns: i64) -> Entry {
-    let PushedLine { timestamp_ns, text, mut metadata } = line;
-    let mut entry = Entry { timestamp_ns, body: text, ..shared.clone() };
+fn with_metadata(mut entry: Entry, labels: &[String], mut metadata: Pairs) -> Entry {
     entry.severity = severity_of(&metadata).unwrap_or(entry.severity);
     metadata.retain(|(name, value)| !value.is_empty() && name != LABELS);
     for (tag, names) in [
@@ -153,6 +168,11 @@ fn entry_of(shared: &Entry, labels: &[String], line: PushedLine, now_ns: i64) ->
         }
         entry.attributes.push((name, Value::Str(value)));
     }
+    entry
+}
+
+fn entry_of(fields: Entry, timestamp_ns: Option<i64>, body: EntryBody, now_ns: i64) -> Entry {
+    let mut entry = Entry { timestamp_ns, body, ..fields };
     siltstone_line::complete_entry(&mut entry, None, now_ns);
     entry
 }
@@ -220,6 +240,30 @@ mod tests {
             (Some("web"), Some("f00"), None)
         );
         assert_eq!((entry.timestamp_ns, entry.body.as_slice()), (Some(NOW_NS), b"hello".as_slice()));
+    }
+
+    #[test]
+    fn lines_that_share_attributes_equal_those_converted_alone() {
+        let labels = pairs(&[("namespace", "shop"), ("job", "web")]);
+        let mut variants = vec![Pairs::new(), pairs(&[("level", "warn")]), pairs(&[("job", "warn")])];
+        variants.extend((0..VARIANTS_MAX).map(|pod| pairs(&[("pod", &pod.to_string())])));
+        let lines = Vec::from_iter(["ERROR one", "two"].into_iter().flat_map(|text| {
+            variants.iter().zip(NOW_NS..).map(move |(metadata, time_ns)| PushedLine {
+                timestamp_ns: Some(time_ns),
+                text: text.into(),
+                metadata: metadata.clone(),
+            })
+        }));
+        let alone = Vec::from_iter(lines.iter().cloned().map(|line| {
+            entry_of_loki_export(labels.clone(), line.timestamp_ns, line.text.to_vec(), line.metadata, NOW_NS)
+        }));
+        let arrivals =
+            arrivals_of(vec![PushedStream { labels, lines }], NOW_NS, &mut WriteMemory::default()).unwrap();
+        let entries = Vec::from_iter(arrivals.into_iter().map(|arrival| arrival.entry));
+        assert_eq!(entries, alone);
+        let (first, second) = entries.split_at(variants.len());
+        let is_shared = |at: usize| std::ptr::eq(&*first[at].attributes, &*second[at].attributes);
+        assert!((0..=VARIANTS_MAX).all(is_shared) && !is_shared(VARIANTS_MAX + 1));
     }
 
     #[test]
