@@ -168,15 +168,12 @@ where
     I: Iterator<Item = &'a Arc<T>>,
     F: Fn(&T) -> u64,
 {
-    let mut tiers: BTreeMap<u32, Vec<Arc<T>>> = BTreeMap::new();
+    let mut tiers: BTreeMap<u32, Vec<&Arc<T>>> = BTreeMap::new();
     for thing in things {
-        tiers.entry(tier_of(size(thing), config.fan_in)).or_default().push(thing.clone());
+        tiers.entry(tier_of(size(thing), config.fan_in)).or_default().push(thing);
     }
     let full = tiers.into_values().find(|tier| tier.len() >= config.fan_in.max(2));
-    full.map_or_else(Vec::new, |mut tier| {
-        tier.truncate(config.fan_in.max(2));
-        tier
-    })
+    full.into_iter().flatten().take(config.fan_in.max(2)).cloned().collect()
 }
 
 fn tier_of(size: u64, fan_in: usize) -> u32 {
