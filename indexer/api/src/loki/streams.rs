@@ -51,6 +51,9 @@ const SERVICES: [&str; 13] = [
 /// few variants, because metadata with an id never repeats.
 const VARIANTS_MAX: usize = 8;
 
+/// Larger metadata rarely repeats, and the memory of a request does not include the copy in a variant.
+const VARIANT_BYTES_MAX: usize = 40;
+
 /// Name-value pairs.
 pub(super) type Pairs = Vec<(String, String)>;
 
@@ -88,7 +91,7 @@ pub(super) fn arrivals_of(
                 shared.clone()
             } else if let Some((_, fields)) = variants.iter().find(|(known, _)| *known == metadata) {
                 fields.clone()
-            } else if variants.len() < VARIANTS_MAX {
+            } else if variants.len() < VARIANTS_MAX && is_small(&metadata) {
                 let mut fields = with_metadata(shared.clone(), &names, metadata.clone());
                 fields.attributes = EntryAttributes::shared(fields.attributes.into_iter().collect());
                 variants.push((metadata, fields.clone()));
@@ -147,6 +150,10 @@ fn shared_of(mut labels: Pairs) -> (Entry, Vec<String>) {
         attributes.chain([(LABELS.to_owned(), Value::Str(names.join(",")))]).collect(),
     );
     (entry, names)
+}
+
+fn is_small(metadata: &[(String, String)]) -> bool {
+    metadata.iter().map(|(name, value)| name.len() + value.len() + 1).sum::<usize>() <= VARIANT_BYTES_MAX
 }
 
 fn with_metadata(mut entry: Entry, labels: &[String], mut metadata: Pairs) -> Entry {
@@ -243,9 +250,10 @@ mod tests {
     }
 
     #[test]
-    fn lines_that_share_attributes_equal_those_converted_alone() {
+    fn sharing_attributes_does_not_change_entries() {
         let labels = pairs(&[("namespace", "shop"), ("job", "web")]);
-        let mut variants = vec![Pairs::new(), pairs(&[("level", "warn")]), pairs(&[("job", "warn")])];
+        let large = pairs(&[("trace_id", &"f".repeat(32))]);
+        let mut variants = vec![large, Pairs::new(), pairs(&[("level", "warn")]), pairs(&[("job", "warn")])];
         variants.extend((0..VARIANTS_MAX).map(|pod| pairs(&[("pod", &pod.to_string())])));
         let lines = Vec::from_iter(["ERROR one", "two"].into_iter().flat_map(|text| {
             variants.iter().zip(NOW_NS..).map(move |(metadata, time_ns)| PushedLine {
@@ -263,7 +271,8 @@ mod tests {
         assert_eq!(entries, alone);
         let (first, second) = entries.split_at(variants.len());
         let is_shared = |at: usize| std::ptr::eq(&*first[at].attributes, &*second[at].attributes);
-        assert!((0..=VARIANTS_MAX).all(is_shared) && !is_shared(VARIANTS_MAX + 1));
+        let shared = Vec::from_iter((0..variants.len()).filter(|at| is_shared(*at)));
+        assert_eq!(shared, Vec::from_iter(1..=VARIANTS_MAX + 1));
     }
 
     #[test]
