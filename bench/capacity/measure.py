@@ -2,6 +2,7 @@
 
 import argparse
 import json
+import multiprocessing
 import os
 import random
 import resource
@@ -147,7 +148,8 @@ def import_all(options: argparse.Namespace, server: Indexer) -> dict[str, Any]:
     cores.
     """
     started, before = time.monotonic(), counters(server)
-    with ProcessPoolExecutor(2) as pool:
+    # Forked workers inherit the result of `world_of` instead of computing it during the measurement.
+    with ProcessPoolExecutor(2, multiprocessing.get_context("fork")) as pool:
         parts = [
             pool.submit(import_namespace, options, server.grpc, namespace)
             for namespace in range(options.namespaces)
@@ -430,9 +432,7 @@ def measure_queries(
     return measured
 
 
-def measure_store(
-    options: argparse.Namespace, store: list[str], measured: dict[str, Any]
-) -> Generator[None, None, None]:
+def measure_store(options: argparse.Namespace, store: list[str], measured: dict[str, Any]) -> Generator[None]:
     """Fills `measured`, and yields after each load."""
     options.work.mkdir(exist_ok=True)
     imported = options.work / "import.json"

@@ -84,7 +84,7 @@ def is_equal(found: Any, expected: Any) -> bool:
 def difference(response: str, expected: Sequence[Sequence[Any]]) -> str | None:
     rows = [list(json.loads(line).values()) for line in response.split("\n") if line]
     for number, (found, wanted) in enumerate(zip(rows, expected, strict=False)):
-        if len(found) != len(wanted) or not all(map(is_equal, found, wanted)):
+        if len(found) != len(wanted) or not all(map(is_equal, found, wanted, strict=True)):
             return f"row {number} is {found}, expected {wanted}"
     return None if len(rows) == len(expected) else f"{len(rows)} rows, expected {len(expected)}"
 

@@ -8,7 +8,7 @@ import statistics
 import time
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import astuple, dataclass, field
-from typing import Literal, TypeVar
+from typing import Literal
 
 from .datasets import trace
 from .protocol import Language, Values, compare, export_request, languages, parse, request, tolerance
@@ -17,7 +17,6 @@ from .reference import Case
 from .servers import RequestError, Server
 from .workspace import load, progress, save
 
-T = TypeVar("T")
 State = Literal["new", "first", "repeat"]
 
 REPEATS_MAX = 7
@@ -65,7 +64,7 @@ class Measurement:
 Results = dict[Language, Measurement]
 
 
-def timed(server: Server, work: Callable[[], T]) -> tuple[T, Timing]:
+def timed[T](server: Server, work: Callable[[], T]) -> tuple[T, Timing]:
     cpu_before, began = server.cpu_s(), time.perf_counter()
     result = work()
     wall_s = time.perf_counter() - began
@@ -104,7 +103,7 @@ def run_query(
     return timing
 
 
-def measure_variants(servers: Sequence[Server], cases: Mapping[T, Sequence[Case]]) -> dict[T, Results]:
+def measure_variants[T](servers: Sequence[Server], cases: Mapping[T, Sequence[Case]]) -> dict[T, Results]:
     """Runs the warm-up of every query, then the first variant of every query, and so on.
 
     Siltstone uses only its first language, because the query would not be new in the second.

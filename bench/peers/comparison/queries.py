@@ -4,9 +4,7 @@ import re
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta
-from typing import Literal, TypeVar
-
-T = TypeVar("T")
+from typing import Literal
 
 START, END, LAST_HOUR = "2026-12-24T00:00:00Z", "2026-12-25T00:00:00Z", "2026-12-24T23:00:00Z"
 # Variant 0 is the warm-up, and this many follow it.
@@ -45,13 +43,13 @@ class Query:
     estimate: Literal["percentile", "distinct"] | None = None
     checks_victoria: bool = True
 
-    def over(self, since: str, until: str) -> "Query":
+    def over(self, since: str, until: str) -> Query:
         return replace(self, since=since, until=until)
 
-    def one_hour(self) -> "Query":
+    def one_hour(self) -> Query:
         return replace(self, name=self.name + ", one hour", since=LAST_HOUR)
 
-    def native_only(self) -> "Query":
+    def native_only(self) -> Query:
         return replace(self, logql=None)
 
 
@@ -63,7 +61,7 @@ class Variant:
     # Returns a value that an SQL expression has in the variant's time range.
     sample: Callable[[str], str] = str
 
-    def pick(self, values: Sequence[T]) -> T:
+    def pick[T](self, values: Sequence[T]) -> T:
         assert len(set(values)) > VARIANTS, "every variant needs its own value"
         return values[self.number % len(values)]
 
@@ -137,7 +135,7 @@ class Selection:
 
     def where(
         self, victoria: str, clickhouse: str, *, native: str | None = None, logql: str | None = None
-    ) -> "Selection":
+    ) -> Selection:
         def both(first: str | None, second: str | None) -> str | None:
             return None if first is None or second is None else f"{first} {second}".strip()
 
@@ -149,48 +147,48 @@ class Selection:
             f"{self.clickhouse} AND {clickhouse}",
         )
 
-    def native_only(self) -> "Selection":
+    def native_only(self) -> Selection:
         return replace(self, logql=None)
 
-    def logql_only(self) -> "Selection":
+    def logql_only(self) -> Selection:
         return replace(self, native=None)
 
-    def word(self, word: str, *fields: str) -> "Selection":
+    def word(self, word: str, *fields: str) -> Selection:
         return self.where(in_fields(word, fields), f"hasAllTokens(body, '{word}')", native=word)
 
-    def word_in_any_case(self, word: str) -> "Selection":
+    def word_in_any_case(self, word: str) -> Selection:
         return self.where(f"i({word})", f"hasAllTokens(body, '{word}')", native=word)
 
-    def phrase(self, words: str, *fields: str) -> "Selection":
+    def phrase(self, words: str, *fields: str) -> Selection:
         clickhouse = f"hasAllTokens(body, '{words}') AND body LIKE '%{words}%'"
         return self.where(in_fields(f'"{words}"', fields), clickhouse, native=f'"{words}"')
 
-    def line_filter(self, words: str, *fields: str) -> "Selection":
+    def line_filter(self, words: str, *fields: str) -> Selection:
         """Whole words: a substring in LogQL, which has nothing else, and a phrase in the peers."""
         return replace(self.phrase(words, *fields), native=None, logql=f'{self.logql} |= "{words}"')
 
-    def substring(self, part: str, *fields: str) -> "Selection":
+    def substring(self, part: str, *fields: str) -> Selection:
         return self.where(in_fields(f"*{part}*", fields), f"body LIKE '%{part}%'", logql=f'|= "{part}"')
 
-    def regex(self, regex: str) -> "Selection":
+    def regex(self, regex: str) -> Selection:
         return self.where(f"~`{regex}`", f"match(body, {sql_string(regex)})", logql=f"|~ `{regex}`")
 
-    def json(self, victoria: str, clickhouse: str, native: str, label_filter: str) -> "Selection":
+    def json(self, victoria: str, clickhouse: str, native: str, label_filter: str) -> Selection:
         parser = "" if "| json" in (self.logql or "") else "| json "
         logql = f'{parser}| {label_filter} | __error__=""'
         return self.where(victoria, clickhouse, native=native, logql=logql)
 
-    def equal(self, name: str, value: str) -> "Selection":
+    def equal(self, name: str, value: str) -> Selection:
         column = flat(name)
         return self.json(
             f'{name}:="{value}"', f"{column} = '{value}'", f"{name}:{value}", f'{column}="{value}"'
         )
 
-    def above(self, name: str, value: int) -> "Selection":
+    def above(self, name: str, value: int) -> Selection:
         comparison = f"{flat(name)} > {value}"
         return self.json(f"{name}:>{value}", comparison, f"{name}>{value}", comparison)
 
-    def has(self, name: str, missing: str | int = "") -> "Selection":
+    def has(self, name: str, missing: str | int = "") -> Selection:
         """`missing` is the value of ClickHouse's column in lines without the field."""
         return self.json(f"{name}:*", f"{flat(name)} != {missing!r}", f"{name}:*", f'{flat(name)} != ""')
 

@@ -51,7 +51,7 @@ class Reference:
         self.path = workspace.directory / "answers.json"
         self.results: dict[str, Values] = load(self.path) or {}
 
-    def __enter__(self) -> "Reference":
+    def __enter__(self) -> Reference:
         return self
 
     def __exit__(self, *_: object) -> None:

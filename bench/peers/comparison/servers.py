@@ -292,7 +292,7 @@ class Siltstone(Server):
         raise BenchError(f"sealing and embedding did not finish within {timeout_s} s")
 
     @contextlib.contextmanager
-    def copy_of(self, original: "Siltstone") -> Iterator[None]:
+    def copy_of(self, original: Siltstone) -> Iterator[None]:
         """Fills this server's directory with a temporary copy of another's store, so that the original
         stays unchanged.
         """
