@@ -45,6 +45,7 @@ def tokenizer():
         {"Sequence": {"id": "A", "type_id": 0}},
         {"SpecialToken": {"id": "[SEP]", "type_id": 0}},
     ]
+    pair = [*single, {"Sequence": {"id": "B", "type_id": 1}}, {"SpecialToken": {"id": "[SEP]", "type_id": 1}}]
     return {
         "version": "1.0",
         # Published models include these settings too. The loader must override both.
@@ -69,7 +70,7 @@ def tokenizer():
         "post_processor": {
             "type": "TemplateProcessing",
             "single": single,
-            "pair": single,
+            "pair": pair,
             "special_tokens": ends,
         },
         "decoder": {"type": "WordPiece", "prefix": "##", "cleanup": True},
@@ -124,7 +125,7 @@ def main():
         "layer_norm_eps": 1e-12,
     }
     (folder / "config.json").write_text(json.dumps(config, indent=1) + "\n")
-    (folder / "tokenizer.json").write_text(json.dumps(tokenizer()))
+    (folder / "tokenizer.json").write_text(json.dumps(tokenizer()) + "\n")
     save_file(weights(np.random.default_rng(1)), folder / "model.safetensors")
     vectors = Teacher(folder, tokens_max=POSITIONS).embed(TEXTS)
     reference = [

@@ -12,7 +12,7 @@ import onnxruntime
 import scipy.sparse as sparse
 from safetensors.numpy import load_file
 from scipy.special import erf
-from tokenizers import Tokenizer
+from tokenizers import Tokenizer, Truncation
 
 SPECIAL_IDS = 104
 """Ids below this are padding, unknown, BERT's special tokens, or unused."""
@@ -22,14 +22,20 @@ def _unit(vectors):
     return vectors / np.linalg.norm(vectors, axis=1, keepdims=True)
 
 
+def _load_tokenizer(path, tokens_max):
+    """Overrides the file's padding and truncation."""
+    tokenizer = Tokenizer.from_file(str(path))
+    tokenizer.padding = None
+    tokenizer.truncation = Truncation(tokens_max)
+    return tokenizer.compile()
+
+
 class OnnxTeacher:
     def __init__(self, model, tokenizer, tokens_max=64, threads=1):
         options = onnxruntime.SessionOptions()
         options.intra_op_num_threads = threads
         self.session = onnxruntime.InferenceSession(str(model), options, providers=["CPUExecutionProvider"])
-        self.tokenizer = Tokenizer.from_file(str(tokenizer))
-        self.tokenizer.no_padding()
-        self.tokens_max = tokens_max
+        self.tokenizer = _load_tokenizer(tokenizer, tokens_max)
 
     def vocabulary(self):
         ids = self.tokenizer.get_vocab()
@@ -37,7 +43,6 @@ class OnnxTeacher:
 
     def embed(self, texts, batch=16):
         """Returns float32 [len(texts), 384]. Texts are batched by similar length."""
-        self.tokenizer.enable_truncation(self.tokens_max)
         ids = [encoding.ids for encoding in self.tokenizer.encode_batch(list(texts))]
         order = sorted(range(len(ids)), key=lambda i: len(ids[i]))
         out = None
@@ -63,10 +68,11 @@ class OnnxTeacher:
 
         Returns a sparse [len(texts), vocabulary] matrix.
         """
-        self.tokenizer.no_truncation()
         rows = [
             [i for i in encoding.ids if i >= SPECIAL_IDS][:pieces_max]
-            for encoding in self.tokenizer.encode_batch(list(texts), add_special_tokens=False)
+            for encoding in self.tokenizer.encode_batch(
+                list(texts), add_special_tokens=False, truncation=None
+            )
         ]
         starts = np.cumsum([0] + [len(row) for row in rows])
         pieces = np.concatenate([np.asarray(row, np.int64) for row in rows])
@@ -97,9 +103,7 @@ class Teacher:
             for name, value in weights.items()
             if value.dtype.kind == "f"
         }
-        self.tokenizer = Tokenizer.from_file(str(folder / "tokenizer.json"))
-        self.tokenizer.no_padding()
-        self.tokenizer.enable_truncation(tokens_max)
+        self.tokenizer = _load_tokenizer(folder / "tokenizer.json", tokens_max)
 
     def embed(self, texts, batch=32, progress=None):
         """Returns float32 [len(texts), hidden]. Texts are batched by similar length."""
