@@ -1,15 +1,17 @@
 #!/bin/sh
 # Runs the FinOps Foundation's focus-validator on the CSV and Parquet output of `siltstone cost`.
-# SILTSTONE_PROGRAM sets the binary, and PYTHON an interpreter of version 3.12 or later. The validator is installed under target/tools.
+# SILTSTONE_PROGRAM sets the binary, and PYTHON the interpreter (default: python3.12). The validator is installed under target/tools.
 set -eu
 
 VALIDATOR_VERSION=2.2.1
+# The validator requires NumPy 1. This is the last PyArrow that supports it, and 3.12 is the last Python.
+PYARROW_VERSION=25.0.1
 
 root=$(cd "$(dirname "$0")/../.." && pwd)
 program=${SILTSTONE_PROGRAM:-$root/target/release/siltstone}
 venv=${SILTSTONE_TOOLS:-$root/target/tools}/focus-validator-$VALIDATOR_VERSION
-[ -d "$venv" ] || "${PYTHON:-python3}" -m venv --system-site-packages "$venv"
-"$venv/bin/pip" install --quiet --disable-pip-version-check "focus-validator==$VALIDATOR_VERSION" 'pyarrow<21'
+[ -d "$venv" ] || "${PYTHON:-python3.12}" -m venv --system-site-packages "$venv"
+"$venv/bin/pip" install --quiet --disable-pip-version-check "focus-validator==$VALIDATOR_VERSION" "pyarrow==$PYARROW_VERSION"
 
 folder=$(mktemp -d)
 mkfifo "$folder/ready"

@@ -1,10 +1,10 @@
 #!/bin/sh
-# Installs the GCS and Azure emulators for `cargo xtask soak cloud-stores`, and prints their directory. Needs Go, and Node.js 20 or later.
+# Installs the GCS and Azure emulators for `cargo xtask soak cloud-stores`, and prints their directory. Needs Go 1.27 and Node.js 26.
 # Installed tools are kept, so it is safe to run again. SILTSTONE_TOOLS overrides the directory target/tools.
 set -eu
 
 FAKE_GCS_VERSION=1.56.1
-AZURITE_VERSION=3.37.0
+AZURITE_VERSION=3.38.0
 
 root=$(cd "$(dirname "$0")/../.." && pwd)
 emulators=${SILTSTONE_TOOLS:-$root/target/tools}/emulators-$FAKE_GCS_VERSION-$AZURITE_VERSION

@@ -4,13 +4,13 @@
 set -eu
 
 SEAWEEDFS_VERSION=4.48
-ALERTMANAGER_VERSION=0.28.1
+ALERTMANAGER_VERSION=0.35.1
 # all-MiniLM-L6-v2: the reference model for the embedder tests.
 MODEL_SHA256=53aa51172d142c89d9012cce15ae4d6cc0ca6895895114379cacb4fab128d9db
 # python-logging-loki: a Loki push client.
 LOKI_CLIENT_VERSION=0.3.1
 # The official Python client of Elasticsearch.
-ELASTICSEARCH_CLIENT_VERSION=9.5.1
+ELASTICSEARCH_CLIENT_VERSION=9.6.2
 
 root=$(cd "$(dirname "$0")/../.." && pwd)
 tools=${SILTSTONE_TOOLS:-$root/target/tools}
@@ -44,7 +44,7 @@ if [ ! -f "$model/model.safetensors" ]; then
     venv=$tools/huggingface-hub
     rm -rf "$model"
     python3 -m venv "$venv" >&2
-    if "$venv/bin/pip" install --quiet --disable-pip-version-check huggingface-hub==0.36.0 >&2 &&
+    if "$venv/bin/pip" install --quiet --disable-pip-version-check huggingface-hub==2.9.0 >&2 &&
         "$venv/bin/hf" download --quiet --local-dir "$model.new" sentence-transformers/all-MiniLM-L6-v2 \
             config.json tokenizer.json model.safetensors >&2; then
         if ! echo "$MODEL_SHA256  $model.new/model.safetensors" | sha256sum --check --status; then
@@ -152,11 +152,22 @@ else
     echo "test-tools: failed to compile the OpenTelemetry collector; its test will be skipped" >&2
 fi
 
-# Debian's Alertmanager runs only when installed as a system service. The collector's build has provided Go.
+# Debian's Alertmanager runs only when installed as a system service.
 alertmanager=$tools/alertmanager-$ALERTMANAGER_VERSION
-if [ -x "$alertmanager/alertmanager" ] || PATH=$PATH:/usr/local/go/bin:$tools/go/bin GOBIN=$alertmanager GOGC=400 CGO_ENABLED=0 \
-    go install -trimpath -gcflags 'all=-l -dwarf=false' -ldflags '-s -w' \
-    "github.com/prometheus/alertmanager/cmd/alertmanager@v$ALERTMANAGER_VERSION" >&2; then
+
+# `go install` fails, because the binary embeds a compiled web UI that the module lacks. The tests use only the API, so an empty page replaces it.
+build_alertmanager() (
+    PATH=$PATH:/usr/local/go/bin
+    module=github.com/prometheus/alertmanager@v$ALERTMANAGER_VERSION
+    work=$(mktemp -d) || exit 1
+    trap 'rm -rf "$work"' EXIT
+    mkdir -p "$alertmanager" && output=$(cd "$alertmanager" && pwd) && cd "$work" &&
+        go mod download "$module" && cp -R "$(go env GOMODCACHE)/$module/." . && chmod -R u+w . &&
+        mkdir ui/app/dist && touch ui/app/dist/index.html &&
+        GOWORK=off GOGC=400 CGO_ENABLED=0 go build -trimpath -gcflags 'all=-l -dwarf=false' -ldflags '-s -w' -o "$output" ./cmd/alertmanager
+)
+
+if [ -x "$alertmanager/alertmanager" ] || build_alertmanager >&2; then
     ln -sf "$alertmanager/alertmanager" "$tools/alertmanager"
     echo "alertmanager $tools/alertmanager"
 else
