@@ -3,12 +3,12 @@
 # Python interpreter. Safe to run again. SILTSTONE_PEERS overrides the directory target/peers.
 set -eu
 
-NUMPY_VERSION=2.4.6
+NUMPY_VERSION=2.6.0
 USEARCH_VERSION=2.26.6
 FAISS_VERSION=1.15.1
 
 root=$(cd "$(dirname "$0")/../.." && pwd)
-venv=${SILTSTONE_PEERS:-$root/target/peers}/vector-$USEARCH_VERSION-$FAISS_VERSION
+venv=${SILTSTONE_PEERS:-$root/target/peers}/vector-$NUMPY_VERSION-$USEARCH_VERSION-$FAISS_VERSION
 
 if [ ! -f "$venv/complete" ]; then
     rm -rf "$venv"

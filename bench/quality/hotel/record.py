@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Records faults in HAProxy, Ruby, PHP, Java, MariaDB and memcached on loopback, in about 15 minutes.
 
-Usage: record.py DIRECTORY. Requires a JDK and the Debian packages haproxy, mariadb-server, memcached,
+Usage: record.py DIRECTORY. Requires JDK 25 and the Debian packages haproxy, mariadb-server, memcached,
 php-cli, php-mysql, php-memcache, ruby-webrick and ruby-mysql2.
 """
 
