@@ -2,7 +2,7 @@
 #
 #   docker build -t siltstone:0.1.0 .
 
-FROM rust:1.95-bookworm AS build
+FROM rust:1.100-bookworm AS build
 ARG TARGETARCH
 WORKDIR /src
 COPY . .
