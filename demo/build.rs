@@ -1,3 +1,5 @@
-//! Empty: cargo ignores build dependencies unless there is a build script. See `Cargo.toml`.
+//! Uses the build dependencies, which are listed only for their features, so that cargo does not warn.
+
+use {syn as _, syn2 as _};
 
 fn main() {}

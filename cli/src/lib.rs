@@ -31,7 +31,6 @@ use std::process::ExitCode;
 use tracing_subscriber::EnvFilter;
 
 /// Runs the command given on the process's command line and returns its exit code.
-#[must_use]
 pub fn run_program() -> ExitCode {
     let cli = kubernetes::plugin().unwrap_or_else(args::parse::<Cli>);
     // `RUST_LOG` sets the filter. By default only warnings and errors are logged, plus the operator's writes.

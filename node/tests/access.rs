@@ -86,6 +86,7 @@ async fn get_ready<S: AsyncRead + AsyncWrite + Unpin>(mut stream: S) -> String {
 async fn over_tls(authority: &Authority, address: SocketAddr) -> tokio_rustls::client::TlsStream<TcpStream> {
     let mut roots = RootCertStore::empty();
     roots.add(CertificateDer::from_pem_file(authority.file()).unwrap()).unwrap();
+    #[expect(deprecated, reason = "the alternative, aws-lc, is banned in deny.toml")]
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let config =
         rustls::ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions().unwrap();

@@ -76,7 +76,7 @@ fn queries(entries: &[LogEntry]) -> Vec<String> {
         let words = siltstone_testkit::words(&entry.body);
         texts.extend(words.iter().map(|word| format!("\"{word}\"")));
         texts.extend(words.windows(2).map(|pair| format!("\"{}\"", pair.join(" "))));
-        let parts = entry.body.chunks_exact(9).filter_map(|part| str::from_utf8(part).ok());
+        let parts = entry.body.as_chunks::<9>().0.iter().filter_map(|part| str::from_utf8(part).ok());
         substrings.extend(parts.filter(|part| is_plain(part)).map(|part| format!("contains(\"{part}\")")));
         for (name, value) in siltstone_line::fields(&entry.body) {
             let is_simple = name.bytes().all(|byte| byte.is_ascii_lowercase() || byte == b'_');

@@ -54,14 +54,8 @@ impl NpyFloatType {
                 let halves: Vec<f16> = data.as_chunks().0.iter().copied().map(f16::from_le_bytes).collect();
                 halves.to_f32_vec()
             }
-            Self::F32 => data
-                .chunks_exact(4)
-                .map(|bytes| f32::from_le_bytes([bytes[0], bytes[1], bytes[2], bytes[3]]))
-                .collect(),
-            Self::F64 => data
-                .chunks_exact(8)
-                .map(|bytes| bytes.try_into().map_or(f64::NAN, f64::from_le_bytes) as f32)
-                .collect(),
+            Self::F32 => data.as_chunks().0.iter().map(|bytes| f32::from_le_bytes(*bytes)).collect(),
+            Self::F64 => data.as_chunks().0.iter().map(|bytes| f64::from_le_bytes(*bytes) as f32).collect(),
         }
     }
 }

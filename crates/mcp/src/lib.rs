@@ -84,7 +84,6 @@ impl ServerHandler for Server {
 }
 
 /// Handles one HTTP request, without a session. The caller must have checked its host and origin.
-#[must_use]
 pub fn handle_http(tools: Arc<dyn Tools>, request: Request) -> BoxFuture<'static, Response> {
     let config = StreamableHttpServerConfig::default()
         .with_legacy_session_mode(false)
@@ -99,7 +98,6 @@ pub fn handle_http(tools: Arc<dyn Tools>, request: Request) -> BoxFuture<'static
 }
 
 /// Serves one assistant on standard input and output until it disconnects.
-#[must_use]
 pub fn serve_stdio(tools: Arc<dyn Tools>) -> LocalBoxFuture<'static, Result<(), String>> {
     Box::pin(async move {
         let running =

@@ -242,7 +242,7 @@ pub(crate) fn tokens(text: &[u8], found: OnValue<'_>) {
                 let is_aws = matches!(prefix, b"akia" | b"asia");
                 let len =
                     run_len(&text[start..], |byte| byte.is_ascii_alphanumeric() || !is_aws && is_token(byte));
-                Some(start..start + len).filter(|_| len >= len_min)
+                (len >= len_min).then_some(start..start + len)
             }
             (_, Some(_)) => None,
             (b"bearer ", _) => Some(end..end + run_len(&text[end..], is_token))

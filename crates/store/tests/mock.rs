@@ -47,6 +47,7 @@ fn tls_config(authority: &Authority) -> Arc<ServerConfig> {
     let (certificate, key) = authority.identity("server", "127.0.0.1");
     let (certificate, key) =
         (CertificateDer::from_pem_file(certificate).unwrap(), PrivateKeyDer::from_pem_file(key).unwrap());
+    #[expect(deprecated, reason = "the alternative, aws-lc, is banned in deny.toml")]
     let builder = ServerConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
         .with_safe_default_protocol_versions();
     Arc::new(builder.unwrap().with_no_client_auth().with_single_cert(vec![certificate], key).unwrap())

@@ -5,7 +5,6 @@ use std::pin::Pin;
 use tonic::transport::{Channel, Endpoint, Error};
 
 /// Connects immediately to an endpoint given as `http://HOST:PORT`.
-#[must_use]
 pub fn connect(
     endpoint: Endpoint,
     tls: Option<&ClientTls>,

@@ -25,7 +25,6 @@ impl Connected for Box<dyn Connection> {
 }
 
 /// Serves `routes`. Once `stop` completes, it accepts no more connections and waits for the calls in flight.
-#[must_use]
 pub fn serve(
     server: Server,
     routes: Routes,

@@ -16,11 +16,11 @@ mod weights;
 use crate::{EmbedError, Embedder, PATTERN_TEXT_RULE};
 use bert::Bert;
 use config::Config;
-use serde::de::IgnoredAny;
+use serde_json::{Value, json};
 use siltstone_core::ModelId;
 use std::panic::AssertUnwindSafe;
 use std::path::Path;
-use tokenizers::{Encoding, Tokenizer, TruncationParams};
+use tokenizers::{EncodeOptions, Encoding, Override, Tokenizer, TruncationParams};
 use xxhash_rust::xxh3::Xxh3;
 
 /// Maximum tokens per text, including the start and end markers. Almost all patterns are shorter, and
@@ -45,6 +45,7 @@ pub struct TransformerFiles<'a> {
 pub struct Transformer {
     id: ModelId,
     tokenizer: Tokenizer,
+    options: EncodeOptions,
     bert: Bert,
 }
 
@@ -86,9 +87,8 @@ impl Transformer {
             detail: format!("{file}: {detail}"),
         };
         let config = Config::parse(files.config).map_err(|error| broken("config.json", error.to_string()))?;
-        let mut tokenizer =
-            read_tokenizer(files.tokenizer).map_err(|error| broken("tokenizer.json", error))?;
-        let tokens = tokenizer.get_vocab(true).values().max().map_or(0, |last| *last as usize + 1);
+        let tokenizer = read_tokenizer(files.tokenizer).map_err(|error| broken("tokenizer.json", error))?;
+        let tokens = tokenizer.get_vocab(true).map(|(_, id)| id).max().map_or(0, |last| last as usize + 1);
         if tokens == 0 || tokens > config.vocab_size {
             let detail = format!(
                 "vocabulary mismatch: the tokenizer has {tokens} tokens, the model has {}",
@@ -96,16 +96,10 @@ impl Transformer {
             );
             return Err(broken("tokenizer.json", detail));
         }
-        tokenizer.with_padding(None);
-        let truncation = TruncationParams {
-            max_length: TOKENS_MAX.min(config.max_position_embeddings),
-            ..TruncationParams::default()
-        };
-        tokenizer
-            .with_truncation(Some(truncation))
-            .map_err(|error| broken("tokenizer.json", error.to_string()))?;
+        let truncation = TruncationParams::new(TOKENS_MAX.min(config.max_position_embeddings));
+        let options = EncodeOptions::default().with_padding(Override::Off).with_truncation(truncation);
         // Some corruption is only detected when a text is encoded.
-        encode(&tokenizer, &["a text"]).map_err(|error| broken("tokenizer.json", error))?;
+        encode(&tokenizer, &options, &["a text"]).map_err(|error| broken("tokenizer.json", error))?;
         let bert = Bert::load(&config, files.weights)
             .map_err(|error| broken("model.safetensors", error.to_string()))?;
 
@@ -117,12 +111,12 @@ impl Transformer {
         let id = format!("{name}-{:08x}+p{PATTERN_TEXT_RULE}", digest.digest() >> 32);
         let id = ModelId::new(&id)
             .map_err(|error| EmbedError::Model { name: name.to_owned(), detail: error.to_string() })?;
-        Ok(Self { id, tokenizer, bert })
+        Ok(Self { id, tokenizer, options, bert })
     }
 
     fn run(&self, texts: &[&str]) -> Result<Vec<f32>, String> {
-        let encoded = encode(&self.tokenizer, texts)?;
-        let tokens: Vec<&[u32]> = encoded.iter().map(|encoding| encoding.get_ids()).collect();
+        let encoded = encode(&self.tokenizer, &self.options, texts)?;
+        let tokens: Vec<&[u32]> = encoded.iter().map(Encoding::ids).collect();
         let mut vectors = Vec::with_capacity(texts.len() * self.bert.dimension());
         let mut rest = tokens.as_slice();
         while !rest.is_empty() {
@@ -138,9 +132,9 @@ impl Transformer {
 const TOKENIZER_PANIC: &str = "the tokenizer is corrupt or of an unsupported kind";
 
 /// Tokenizes texts.
-fn encode(tokenizer: &Tokenizer, texts: &[&str]) -> Result<Vec<Encoding>, String> {
+fn encode(tokenizer: &Tokenizer, options: &EncodeOptions, texts: &[&str]) -> Result<Vec<Encoding>, String> {
     // The tokenizer is not mutated, so a panic cannot leave it inconsistent.
-    match std::panic::catch_unwind(AssertUnwindSafe(|| tokenizer.encode_batch_fast(texts.to_vec(), true))) {
+    match std::panic::catch_unwind(AssertUnwindSafe(|| tokenizer.encode(texts, options).wait())) {
         Ok(encoded) => encoded.map_err(|error| error.to_string()),
         Err(_) => Err(TOKENIZER_PANIC.to_owned()),
     }
@@ -148,8 +142,14 @@ fn encode(tokenizer: &Tokenizer, texts: &[&str]) -> Result<Vec<Encoding>, String
 
 /// Loads a tokenizer. Validates the JSON first, and converts a panic into an error.
 fn read_tokenizer(bytes: &[u8]) -> Result<Tokenizer, String> {
-    serde_json::from_slice::<IgnoredAny>(bytes).map_err(|error| format!("invalid JSON: {error}"))?;
-    match std::panic::catch_unwind(|| Tokenizer::from_bytes(bytes)) {
+    let mut file: Value = serde_json::from_slice(bytes).map_err(|error| format!("invalid JSON: {error}"))?;
+    // Pairs are never encoded, so a model must not be rejected for its pair template.
+    if file.pointer("/version").is_some_and(|version| version == "1.0")
+        && let Some(pair) = file.pointer_mut("/post_processor/pair")
+    {
+        *pair = json!([{"Sequence": {"id": "A", "type_id": 0}}, {"Sequence": {"id": "B", "type_id": 1}}]);
+    }
+    match std::panic::catch_unwind(|| tokenizers::from_str(&file.to_string())) {
         Ok(Ok(tokenizer)) => Ok(tokenizer),
         Ok(Err(error)) => Err(error.to_string()),
         Err(_) => Err(TOKENIZER_PANIC.to_owned()),

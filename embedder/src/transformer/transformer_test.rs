@@ -234,7 +234,8 @@ fn the_real_model_gives_the_reference_vectors_of_real_lines() {
         halves(&real.directory.join("vectors.npy"), 384).into_iter().step_by(real.step).take(LINES).collect();
     let bodies: Vec<&str> = real.lines.iter().take(LINES).map(|line| line.body.as_str()).collect();
     let found = model.embed(&bodies).unwrap();
-    let mut cosines: Vec<f32> = found.chunks_exact(384).zip(&reference).map(|(a, b)| cosine(a, b)).collect();
+    let mut cosines: Vec<f32> =
+        found.as_chunks::<384>().0.iter().zip(&reference).map(|(a, b)| cosine(a, b)).collect();
     cosines.sort_by(f32::total_cmp);
     // Addresses in some lines were replaced after the reference vectors were computed, so those vectors
     // differ.

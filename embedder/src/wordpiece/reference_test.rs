@@ -5,7 +5,7 @@ use super::*;
 use crate::static_model::built_in_pieces;
 use serde_json::{Map, Value, json};
 use siltstone_testkit::{own_lines, real_lines};
-use tokenizers::Tokenizer;
+use tokenizers::{EncodeOptions, Tokenizer};
 
 fn reference(pieces: &[&str]) -> Tokenizer {
     let mut vocabulary: Map<String, Value> =
@@ -19,7 +19,7 @@ fn reference(pieces: &[&str]) -> Tokenizer {
         "model": {"type": "WordPiece", "unk_token": "[UNK]", "continuing_subword_prefix": "##",
             "max_input_chars_per_word": 100, "vocab": vocabulary},
     });
-    Tokenizer::from_bytes(serde_json::to_vec(&tokenizer).unwrap()).unwrap()
+    tokenizers::from_str(&tokenizer.to_string()).unwrap()
 }
 
 struct Both {
@@ -42,7 +42,8 @@ impl Both {
         let mut out = Vec::new();
         self.ours.cut(text, usize::MAX, &mut Scratch::default(), &mut out);
         out.iter_mut().filter(|id| **id == UNKNOWN).for_each(|id| *id = self.pieces);
-        assert_eq!(out, self.theirs.encode_fast(text, false).unwrap().get_ids(), "{text:?}");
+        let theirs = self.theirs.encode(text, &EncodeOptions::no_specials()).wait().unwrap();
+        assert_eq!(out, theirs[0].ids(), "{text:?}");
     }
 }
 

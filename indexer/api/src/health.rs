@@ -40,7 +40,7 @@ pub(super) async fn open(health: &HealthReporter, roles: Roles) {
 
 /// Updates the status of the ingest services as their health changes.
 pub(super) async fn follow(health: HealthReporter, ingest: Option<Ingest>) -> Infallible {
-    let Some(ingest) = ingest else { return std::future::pending().await };
+    let Some(ingest) = ingest else { std::future::pending::<!>().await };
     let mut reported = None;
     loop {
         let outage = ingest.outage().map(|outage| outage.is_permanent);

@@ -169,7 +169,9 @@ fn real_lines_are_found_under_every_filter() {
     let vectors = halves(&real.directory.join("vectors.npy"), 384).into_iter().step_by(real.step).collect();
     // The data set's exact results were computed before its vectors were rounded to f16.
     let similarities = singles(&real.directory.join("queries_similarities.npy"));
-    let worst = real.is_whole().then(|| similarities.chunks_exact(100).map(|best| best[LIMIT - 1]).collect());
+    let worst = real
+        .is_whole()
+        .then(|| similarities.as_chunks::<100>().0.iter().map(|best| best[LIMIT - 1]).collect());
     check(&Corpus {
         lines: real.lines,
         vectors,

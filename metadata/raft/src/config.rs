@@ -163,14 +163,9 @@ impl NodeConfig {
     }
 
     /// After this time, a follower acknowledges the prefix of the received entries that is already durable.
-    /// openraft waits one heartbeat for a response; using half of that leaves the leader time to do the same.
-    pub(crate) const fn part_timeout_follower(&self) -> Duration {
+    /// The leader waits one heartbeat for a response.
+    pub(crate) const fn part_timeout(&self) -> Duration {
         Duration::from_millis(self.heartbeat_ms / 2)
-    }
-
-    /// This long after sending entries, a leader counts the prefix that is already durable on its own disk.
-    pub(crate) const fn part_timeout_leader(&self) -> Duration {
-        Duration::from_millis(self.heartbeat_ms * 3 / 4)
     }
 
     /// How long to wait for pre-vote responses.

@@ -3,19 +3,21 @@
 //!
 //! Not handled here: how callers react to an error.
 
-use crate::storage::DurableError;
-use crate::types::StorageError;
-use openraft::BasicNode;
-use openraft::error::{
-    CheckIsLeaderError, ClientWriteError, Fatal, ForwardToLeader, Infallible, InitializeError, RaftError,
+use crate::types::RaftTypes;
+use openraft::errors::{
+    ClientWriteError, Fatal, ForwardReason, ForwardToLeader, Infallible, InitializeError,
+    LinearizableReadError, RaftError,
 };
+use openraft::{ConfigError, StorageError};
+use siltstone_core::with_causes;
 use std::error::Error;
+use std::io;
 
 pub(crate) trait ErrorText {
     fn error_text(&self) -> String;
 }
 
-impl<E> ErrorText for RaftError<u64, E>
+impl<E> ErrorText for RaftError<RaftTypes, E>
 where
     E: ErrorText,
 {
@@ -27,7 +29,7 @@ where
     }
 }
 
-impl ErrorText for Fatal<u64> {
+impl ErrorText for Fatal<RaftTypes> {
     fn error_text(&self) -> String {
         match self {
             Self::StorageError(error) => error.error_text(),
@@ -39,7 +41,7 @@ impl ErrorText for Fatal<u64> {
     }
 }
 
-impl ErrorText for StorageError {
+impl ErrorText for StorageError<RaftTypes> {
     /// The operation and its cause come from our own errors. openraft stores each as text, prefixed with its
     /// type name and followed by its causes.
     fn error_text(&self) -> String {
@@ -62,23 +64,29 @@ fn is_type_name(text: &str) -> bool {
     text.contains("::") && !text.contains(' ')
 }
 
-impl ErrorText for DurableError {
+impl ErrorText for io::Error {
     fn error_text(&self) -> String {
-        match self {
-            Self::Failed => self.to_string(),
-            Self::Read(error) => error.error_text(),
+        with_causes(self)
+    }
+}
+
+impl ErrorText for ConfigError {
+    fn error_text(&self) -> String {
+        self.to_string()
+    }
+}
+
+impl ErrorText for ForwardToLeader<RaftTypes> {
+    fn error_text(&self) -> String {
+        match (self.leader_id, self.reason) {
+            (_, ForwardReason::LeaseExpired) => "the leader cannot reach a quorum".to_owned(),
+            (Some(id), _) => format!("member {id} is the leader"),
+            (None, _) => "the group has no leader".to_owned(),
         }
     }
 }
 
-impl ErrorText for ForwardToLeader<u64, BasicNode> {
-    fn error_text(&self) -> String {
-        self.leader_id
-            .map_or_else(|| "the group has no leader".to_owned(), |id| format!("member {id} is the leader"))
-    }
-}
-
-impl ErrorText for CheckIsLeaderError<u64, BasicNode> {
+impl ErrorText for LinearizableReadError<RaftTypes> {
     fn error_text(&self) -> String {
         match self {
             Self::ForwardToLeader(error) => error.error_text(),
@@ -87,19 +95,24 @@ impl ErrorText for CheckIsLeaderError<u64, BasicNode> {
     }
 }
 
-impl ErrorText for ClientWriteError<u64, BasicNode> {
+impl ErrorText for ClientWriteError<RaftTypes> {
     fn error_text(&self) -> String {
         match self {
-            Self::ForwardToLeader(error) => format!("leadership was lost: {}", error.error_text()),
-            Self::ChangeMembershipError(_) => "a conflicting membership change is in progress".to_owned(),
+            Self::ForwardToLeader(error) | Self::LogEntryDiscarded(error) => {
+                format!("leadership was lost: {}", error.error_text())
+            }
+            Self::ChangeMembershipError(_) | Self::PreconditionFailed(_) => {
+                "a conflicting membership change is in progress".to_owned()
+            }
         }
     }
 }
 
-impl ErrorText for InitializeError<u64, BasicNode> {
+impl ErrorText for InitializeError<RaftTypes> {
     fn error_text(&self) -> String {
         match self {
             Self::NotAllowed(_) => "the group is already initialized".to_owned(),
+            Self::InvalidMembership(error) => error.to_string(),
             Self::NotInMembers(error) => {
                 format!("member {} is not one of the initial members", error.node_id)
             }
@@ -116,9 +129,9 @@ impl ErrorText for Infallible {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use openraft::{AnyError, StorageIOError};
+    use openraft::BasicNode;
+    use openraft::errors::ErrorSource;
     use siltstone_wal::WalError;
-    use std::io;
     use std::path::PathBuf;
     use std::sync::Arc;
 
@@ -126,9 +139,10 @@ mod tests {
     fn a_failure_of_the_disk_names_the_file_and_the_reason() {
         let full = Arc::new(io::Error::new(io::ErrorKind::StorageFull, "no space: source: none"));
         let cause = WalError::Io { verb: "write", path: PathBuf::from("/data/wal/1"), source: full };
-        let storage_error =
-            |error: &WalError| StorageError::from(StorageIOError::write_logs(AnyError::new(error)));
-        let fatal = RaftError::<u64, Infallible>::Fatal(Fatal::StorageError(storage_error(&cause)));
+        let storage_error = |error: &WalError| {
+            StorageError::<RaftTypes>::write_logs(ErrorSource::from_error(&io::Error::other(error.clone())))
+        };
+        let fatal = RaftError::<RaftTypes, Infallible>::Fatal(Fatal::StorageError(storage_error(&cause)));
         assert_eq!(fatal.error_text(), "failed to write /data/wal/1: no space: source: none");
         let later = WalError::Poisoned { source: Arc::new(cause) };
         assert_eq!(
@@ -142,9 +156,10 @@ mod tests {
     fn non_leader_error_names_the_leader() {
         let read = |leader: Option<u64>| {
             let leader_node = leader.map(|_| BasicNode::new("127.0.0.1:7401/1f"));
-            RaftError::APIError(CheckIsLeaderError::ForwardToLeader(ForwardToLeader {
+            RaftError::APIError(LinearizableReadError::ForwardToLeader(ForwardToLeader {
                 leader_id: leader,
                 leader_node,
+                reason: ForwardReason::NotLeader,
             }))
             .error_text()
         };

@@ -36,8 +36,8 @@ pub use feed::{Delta, DeltaCursor, FeedError};
 pub use membership::{BootstrapPhase, MembershipError};
 pub use metrics::{NodeMetrics, NodeMetricsSnapshot, PROPOSAL_BUCKETS_MS};
 pub use network::{
-    Candidate, NoPeers, Peer, PeerError, PeerHello, PeerRequest, PeerResponse, PreVote, SnapshotRequest,
-    Transport, TransportError,
+    AppendResponse, Candidate, NoPeers, Peer, PeerError, PeerHello, PeerRequest, PeerResponse, PreVote,
+    SnapshotRequest, Transport, TransportError,
 };
 pub use network::{InProcessNetwork, MemberTransport, WireLogId, WireRequest, WireResponse, WireVote};
 pub use node::{GroupStatus, MemberStatus, MetadataNode, RaftRole};
@@ -49,5 +49,5 @@ pub use sabotage::Sabotage;
 #[cfg(siltstone_sabotage)]
 pub use sabotage::sabotage;
 pub use siltstone_machine::{IncarnationError, Machine};
-pub use storage::{describe_record, describe_snapshot};
+pub use storage::{StateMachine, describe_record, describe_snapshot};
 pub use types::{Applied, Proposal, RaftTypes, SnapshotBytes};

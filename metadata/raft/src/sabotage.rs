@@ -6,14 +6,12 @@
 /// A deliberate bug.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Sabotage {
-    /// A crashed leader resumes leadership in the same term (violates LD-1).
-    ResumeLeadership,
     /// Votes are granted before they are durable (violates WA-1).
     ForgetVote,
     /// A leader without a quorum keeps sending heartbeats (violates LV-1).
     StubbornLeader,
-    /// A member that is a quorum by itself commits entries before they are durable (violates WA-1).
-    CountEarly,
+    /// Appends are reported complete before they are durable (violates WA-1).
+    AckBeforeDurable,
 }
 
 #[cfg(siltstone_sabotage)]

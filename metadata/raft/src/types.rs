@@ -1,11 +1,13 @@
 //! The type configuration for openraft.
 
 use bytes::Bytes;
+use openraft::type_config::alias;
 use siltstone_format::{
     command::{COMMAND_VERSION, Command, Reply},
     envelope::EnvelopeError,
 };
 use std::collections::BTreeSet;
+use std::fmt;
 use std::sync::{Arc, OnceLock};
 
 openraft::declare_raft_types!(
@@ -15,14 +17,14 @@ openraft::declare_raft_types!(
         R = Applied,
         NodeId = u64,
         Node = openraft::BasicNode,
-        SnapshotData = SnapshotBytes,
 );
 
-pub(crate) type LogId = openraft::LogId<u64>;
-pub(crate) type Membership = openraft::StoredMembership<u64, openraft::BasicNode>;
-pub(crate) type Raft = openraft::Raft<RaftTypes>;
-pub(crate) type SnapshotMeta = openraft::SnapshotMeta<u64, openraft::BasicNode>;
-pub(crate) type StorageError = openraft::StorageError<u64>;
+pub(crate) type Entry = alias::EntryOf<RaftTypes>;
+pub(crate) type LogId = alias::LogIdOf<RaftTypes>;
+pub(crate) type Membership = alias::StoredMembershipOf<RaftTypes>;
+pub(crate) type Snapshot = alias::SnapshotOf<RaftTypes, SnapshotBytes>;
+pub(crate) type SnapshotMeta = alias::SnapshotMetaOf<RaftTypes>;
+pub(crate) type Vote = alias::VoteOf<RaftTypes>;
 
 /// A proposed command with its cached encodings, so that each is computed once. Clones share the data.
 #[derive(Clone, Debug)]
@@ -77,6 +79,12 @@ impl Proposal {
     /// one.
     pub(crate) fn note_entry(&self, place: LogId, bytes: &Bytes) {
         let _ = self.0.entry.set((place, bytes.clone()));
+    }
+}
+
+impl fmt::Display for Proposal {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.command().body.name())
     }
 }
 

@@ -7,11 +7,11 @@ use crate::support::leader::{entries, follower_config, machine, snapshot};
 use crate::support::stepped::{
     Files, Steps, config, disk_with, files, run, shown, start, start_one, state, text, until_snapshot,
 };
-use openraft::raft::AppendEntriesResponse;
 use siltstone_core::{ErrorKind, Incarnation};
 use siltstone_disk::{DiskFault, DiskFaultKind, LossyDisk};
 use siltstone_format::manifest::Manifest;
 use siltstone_metadata_client::MetadataClient;
+use siltstone_raft::AppendResponse;
 use siltstone_raft::MetadataNode;
 use siltstone_raft::{NoPeers, PeerResponse};
 use std::sync::atomic::Ordering;
@@ -180,7 +180,7 @@ fn follower() -> Files {
         let node = start(&disk, follower_config(), NoPeers, &Steps::default()).await.0.unwrap();
         assert!(matches!(
             node.handle(0, entries(4)).await.unwrap(),
-            PeerResponse::Append(AppendEntriesResponse::Success)
+            PeerResponse::Append(AppendResponse::Success)
         ));
         tokio::time::sleep(Duration::from_millis(100)).await;
         assert_eq!(node.manifest(), *machine(4).manifest());
@@ -243,7 +243,7 @@ fn io_error_during_snapshot_install_loses_nothing() {
                             else {
                                 panic!("{what}")
                             };
-                            assert_eq!(response, AppendEntriesResponse::Success, "{what}");
+                            assert_eq!(response, AppendResponse::Success, "{what}");
                             tokio::time::sleep(Duration::from_millis(100)).await;
                             assert_eq!(state(&node).names, machine(9).manifest().names, "{what}");
                             old += 1;

@@ -2,6 +2,7 @@
 
 use crate::support::{Group, create, parts};
 use openraft::ChangeMembers;
+use openraft::rt::WatchReceiver;
 use siltstone_format::command::COMMAND_VERSION_BASE;
 use siltstone_metadata_client::{ClientError, MetadataClient};
 use siltstone_raft::MembershipError;
@@ -113,7 +114,7 @@ async fn copied_member_directory_gets_no_vote_and_exits() {
     let leader = group.leader(None).await;
     let copied = *group.nodes.keys().find(|id| **id != leader).unwrap();
     let third = *group.nodes.keys().find(|id| **id != leader && **id != copied).unwrap();
-    let term = |group: &Group| group.nodes[&third].raft().metrics().borrow().current_term;
+    let term = |group: &Group| group.nodes[&third].raft().metrics().borrow_watched().current_term;
     let before = term(&group);
 
     // The network routes to the member, not the copy. The copy can only send.
@@ -158,7 +159,11 @@ async fn leader_cannot_be_removed_and_removed_member_never_leads() {
     let removed = ChangeMembers::RemoveNodes(BTreeSet::from([leader]));
     node.raft().change_membership(removed, false).await.unwrap();
     group.leader(Some(leader)).await;
-    assert_eq!(node.raft().metrics().borrow().current_leader, Some(leader), "its vote stays, for ever");
+    assert_eq!(
+        node.raft().metrics().borrow_watched().current_leader,
+        Some(leader),
+        "its vote stays, for ever"
+    );
     assert!(!node.is_leader());
     let renewed = node.renew(&[]).await.unwrap_err();
     assert!(
@@ -181,22 +186,24 @@ async fn interrupted_voter_change_is_completed() {
     let leader = group.leader(None).await;
     let others: Vec<u64> = group.nodes.keys().copied().filter(|id| *id != leader).collect();
     let raft = group.nodes[&leader].raft();
-    let is_halfway = |metrics: &openraft::RaftMetrics<u64, openraft::BasicNode>| {
+    let is_halfway = |metrics: &openraft::RaftMetrics<siltstone_raft::RaftTypes>| {
         metrics.membership_config.membership().get_joint_config().len() > 1
     };
     // The joint configuration stays in flight until the caller has gone.
     others.iter().for_each(|id| group.disks[id].hold_syncs());
-    let wanted = BTreeSet::from([leader, others[0]]);
+    // A change by only one voter would skip the joint configuration.
+    let wanted = BTreeSet::from([leader]);
     tokio::select! {
         changed = raft.change_membership(wanted.clone(), true) => panic!("{changed:?}"),
-        _ = async { raft.metrics().wait_for(is_halfway).await.map(|_| ()) } => {}
+        () = sleep(Duration::from_secs(30)) => panic!("no joint configuration was proposed"),
+        _ = async { raft.metrics().wait_until(is_halfway).await.map(|_| ()) } => {}
     }
     others.iter().for_each(|id| group.disks[id].release_syncs());
     let finished = async {
         loop {
             let leader = group.leader(None).await;
             let membership =
-                group.nodes[&leader].raft().metrics().borrow().membership_config.membership().clone();
+                group.nodes[&leader].raft().metrics().borrow_watched().membership_config.membership().clone();
             if membership.get_joint_config() == std::slice::from_ref(&wanted) {
                 return;
             }
@@ -231,7 +238,8 @@ async fn change_without_raft_outcome_does_not_block_others() {
     let group = Group::start().await;
     let leader = group.leader(None).await;
     let others: Vec<u64> = group.nodes.keys().copied().filter(|id| *id != leader).collect();
-    let membership_at = |id: u64| *group.nodes[&id].raft().metrics().borrow().membership_config.log_id();
+    let membership_at =
+        |id: u64| *group.nodes[&id].raft().metrics().borrow_watched().membership_config.log_id();
     let voters: BTreeSet<u64> = group.nodes.keys().copied().collect();
     // The others have the change in their logs, and the leader is partitioned before they can acknowledge it.
     others.iter().for_each(|id| group.disks[id].hold_syncs());

@@ -4,12 +4,12 @@ use crate::support::create;
 use crate::support::leader::{entries, follower_config, log_id, machine, snapshot};
 use crate::support::stepped::{Steps, config, run, start};
 use openraft::Vote;
-use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse, VoteRequest};
+use openraft::raft::{AppendEntriesRequest, VoteRequest};
 use siltstone_disk::LossyDisk;
 use siltstone_metadata_client::{ClientError, MetadataClient};
 use siltstone_raft::MetadataNode;
 use siltstone_raft::{
-    Candidate, NoPeers, Peer, PeerRequest, PeerResponse, PreVote, Transport, TransportError,
+    AppendResponse, Candidate, NoPeers, Peer, PeerRequest, PeerResponse, PreVote, Transport, TransportError,
 };
 use std::pin::pin;
 use std::sync::Arc;
@@ -26,7 +26,7 @@ fn snapshot_of_non_durable_entries_is_not_acknowledged() {
         node.handle(0, entries(0)).await.unwrap();
         steps.hold();
         let appended = node.handle(0, entries(4)).await.unwrap();
-        let part = AppendEntriesResponse::PartialSuccess(Some(log_id(0)));
+        let part = AppendResponse::PartialSuccess(Some(log_id(0)));
         assert!(
             matches!(&appended, PeerResponse::Append(response) if *response == part),
             "WA-1: no more than the disk has: {appended:?}"
@@ -175,7 +175,7 @@ fn member_does_not_campaign_while_granting_vote() {
                         };
                         let response = voter.handle(0, PeerRequest::Append(request)).await.unwrap();
                         assert!(
-                            matches!(response, PeerResponse::Append(AppendEntriesResponse::Success)),
+                            matches!(response, PeerResponse::Append(AppendResponse::Success)),
                             "{response:?}"
                         );
                     }

@@ -1,6 +1,7 @@
 //! A single-member group: initialization, restarts, snapshots, power loss and disk failures.
 
 use crate::support::{create, names, parts, single_config, start_single};
+use openraft::rt::WatchReceiver;
 use siltstone_core::{ErrorKind, Incarnation};
 use siltstone_disk::{Disk, LossyDisk};
 use siltstone_format::command::CommandBody;
@@ -195,8 +196,9 @@ async fn incomplete_directory_fails_to_start() {
         create(&node, &format!("n{number}")).await.unwrap();
     }
     // The snapshot is taken concurrently with the commands.
-    let has_snapshot = |metrics: &openraft::RaftMetrics<u64, openraft::BasicNode>| metrics.snapshot.is_some();
-    tokio::time::timeout(Duration::from_secs(20), node.raft().metrics().wait_for(has_snapshot))
+    let has_snapshot =
+        |metrics: &openraft::RaftMetrics<siltstone_raft::RaftTypes>| metrics.snapshot.is_some();
+    tokio::time::timeout(Duration::from_secs(20), node.raft().metrics().wait_until(has_snapshot))
         .await
         .unwrap()
         .unwrap();

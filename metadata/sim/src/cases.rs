@@ -9,6 +9,7 @@ use crate::plan::Plan;
 use crate::rng::{Rng, Stream};
 use crate::workload::{Client, Holder, burst, change_indexes, spend_budget};
 use crate::world::World;
+use openraft::rt::WatchReceiver;
 use siltstone_core::ErrorKind;
 use siltstone_metadata_client::MetadataClient;
 use std::collections::BTreeSet;
@@ -417,8 +418,9 @@ impl CaseContext {
                 }
             })
         };
-        let is_alone =
-            || node.raft().metrics().borrow().membership_config.voter_ids().eq(voters.iter().copied());
+        let is_alone = || {
+            node.raft().metrics().borrow_watched().membership_config.voter_ids().eq(voters.iter().copied())
+        };
         let shrunk = async {
             while !is_alone() {
                 tokio::time::sleep(Duration::from_millis(1)).await;

@@ -12,6 +12,7 @@ use crate::rng::{Rng, Stream};
 use crate::sabotage::Sabotage;
 use crate::workload::Client;
 use crate::world::World;
+use openraft::rt::WatchReceiver;
 use siltstone_raft::MetadataNode;
 use std::sync::Arc;
 use std::time::Duration;
@@ -184,14 +185,14 @@ fn removed_and_running(world: &World) -> Option<u64> {
     let ids = world.ids();
     let removed = world.all_running().into_iter().filter(|(life, _)| !ids.contains(&life.member));
     let knows_some = |node: &MetadataNode| {
-        node.raft().metrics().borrow().membership_config.nodes().any(|(id, _)| ids.contains(id))
+        node.raft().metrics().borrow_watched().membership_config.nodes().any(|(id, _)| ids.contains(id))
     };
     removed.filter(|(_, node)| knows_some(node)).map(|(life, _)| life.member).next()
 }
 
 fn is_caught_up(world: &World, index: u64) -> bool {
     let leader = world.leader().and_then(|leader| world.running(leader));
-    let members = leader.map(|(_, node)| node.raft().metrics().borrow().membership_config.clone());
+    let members = leader.map(|(_, node)| node.raft().metrics().borrow_watched().membership_config.clone());
     let has_applied =
         |id: u64| world.running(id).is_some_and(|(life, _)| life.seen.lock().applied_index >= Some(index));
     members.is_some_and(|members| members.nodes().all(|(id, _)| has_applied(*id)))

@@ -10,12 +10,10 @@ pub enum Sabotage {
     /// No bug.
     #[default]
     None,
-    /// Followers acknowledge entries before they are durable (violates WA-1).
+    /// Members acknowledge entries before they are durable (violates WA-1).
     AckBeforeDurable,
     /// Disks report a successful sync without syncing.
     LyingFsync,
-    /// A crashed leader resumes leadership in the same term (violates LD-1).
-    ResumeLeadership,
     /// A vote is granted before it is durable, so a member may vote twice in a term (violates WA-1).
     ForgetVote,
     /// Clients read any member's local state as if it were current (violates LN-1).
@@ -23,22 +21,18 @@ pub enum Sabotage {
     /// A leader without a quorum keeps sending heartbeats, so its followers never elect another (violates
     /// LV-1).
     StubbornLeader,
-    /// A member that is a quorum by itself commits entries before they are durable (violates WA-1).
-    CountEarly,
     /// The GPU budget is written without compare-and-swap (violates BG-1).
     BlindBudget,
 }
 
 impl Sabotage {
     /// All kinds.
-    pub const ALL: [Self; 8] = [
+    pub const ALL: [Self; 6] = [
         Self::AckBeforeDurable,
         Self::LyingFsync,
-        Self::ResumeLeadership,
         Self::ForgetVote,
         Self::StaleReads,
         Self::StubbornLeader,
-        Self::CountEarly,
         Self::BlindBudget,
     ];
 
@@ -47,7 +41,6 @@ impl Sabotage {
     pub const fn found_by(self) -> (u64, Case) {
         match self {
             Self::StubbornLeader => (20, Case::Bridge),
-            Self::CountEarly => (20, Case::Shrinking),
             Self::BlindBudget => (20, Case::Budget),
             _ => (300, Case::Random),
         }
@@ -60,27 +53,23 @@ impl Sabotage {
             Self::None => &[],
             Self::AckBeforeDurable => &["WA-1", "CP-1", "LN-1"],
             Self::LyingFsync => &["WA-1", "CP-1", "LN-1", "LV-1", "LD-1"],
-            Self::ResumeLeadership => &["LD-1"],
-            Self::ForgetVote | Self::CountEarly => &["WA-1"],
+            Self::ForgetVote => &["WA-1"],
             Self::BlindBudget => &["BG-1"],
             Self::StaleReads => &["LN-1"],
             Self::StubbornLeader => &["LV-1"],
         }
     }
 
-    /// Returns the bug to inject into the Raft member. The others are injected into the disks, the transport
-    /// or the clients.
+    /// Returns the bug to inject into the Raft member. The others are injected into the disks or the
+    /// clients.
     #[must_use]
     pub const fn in_the_group(self) -> Option<siltstone_raft::Sabotage> {
         use siltstone_raft::Sabotage as Inside;
         match self {
-            Self::ResumeLeadership => Some(Inside::ResumeLeadership),
+            Self::AckBeforeDurable => Some(Inside::AckBeforeDurable),
             Self::ForgetVote => Some(Inside::ForgetVote),
             Self::StubbornLeader => Some(Inside::StubbornLeader),
-            Self::CountEarly => Some(Inside::CountEarly),
-            Self::None | Self::AckBeforeDurable | Self::LyingFsync | Self::StaleReads | Self::BlindBudget => {
-                None
-            }
+            Self::None | Self::LyingFsync | Self::StaleReads | Self::BlindBudget => None,
         }
     }
 
@@ -91,11 +80,9 @@ impl Sabotage {
             Self::None => "none",
             Self::AckBeforeDurable => "ack-before-durable",
             Self::LyingFsync => "lying-fsync",
-            Self::ResumeLeadership => "resume-leadership",
             Self::ForgetVote => "forget-vote",
             Self::StaleReads => "stale-reads",
             Self::StubbornLeader => "stubborn-leader",
-            Self::CountEarly => "count-early",
             Self::BlindBudget => "blind-budget",
         }
     }

@@ -54,7 +54,7 @@ impl Trace {
         line.clear();
         write!(line, "{now_ms:>7} {what}").expect("writing to a string cannot fail");
         // FNV-1a (Fowler, Noll, Vo 1991).
-        for byte in line.bytes().chain([b'\n']) {
+        for byte in line.bytes().chain(*b"\n") {
             lines.hash = (lines.hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3);
         }
         lines.count += 1;

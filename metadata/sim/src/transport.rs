@@ -2,12 +2,10 @@
 
 use crate::checks::{LogId, SeenEntry};
 use crate::event;
-use crate::sabotage::Sabotage;
 use crate::sim_process::SimProcess;
 use crate::world::World;
 use async_trait::async_trait;
 use openraft::EntryPayload;
-use siltstone_raft::MetadataNode;
 use siltstone_raft::{Peer, PeerRequest, PeerResponse, Transport, TransportError};
 use std::fmt;
 use std::sync::{Arc, Weak};
@@ -149,7 +147,8 @@ impl Message {
             return;
         };
         event!(self.world.trace, "{self} arrives");
-        let result = handle(&self.world, &node, self.to.directory, request).await;
+        let result = node.handle(self.to.directory, request).await;
+        let result = result.map_err(|error| TransportError::Rejected { to: 0, reason: error.to_string() });
         self.world.observe();
         if !life.is_over() {
             if let Ok(PeerResponse::Vote(vote)) = &result
@@ -179,24 +178,6 @@ impl Message {
             self.world.observe();
         }
     }
-}
-
-async fn handle(world: &World, node: &MetadataNode, directory: u64, request: PeerRequest) -> CallResult {
-    let own = node.handle(directory, request.clone());
-    if world.sabotage == Sabotage::AckBeforeDurable
-        && let PeerRequest::Append(append) = request
-    {
-        // The member still handles the request normally, but the response does not wait for it.
-        let (node, raft) = (node.clone(), node.raft().clone());
-        drop(own);
-        let gated = PeerRequest::Append(append.clone());
-        drop(tokio::spawn(async move { node.handle(directory, gated).await }));
-        let result = raft.append_entries(append).await;
-        return result
-            .map(PeerResponse::Append)
-            .map_err(|error| TransportError::Rejected { to: 0, reason: error.to_string() });
-    }
-    own.await.map_err(|error| TransportError::Rejected { to: 0, reason: error.to_string() })
 }
 
 impl fmt::Display for Message {

@@ -12,6 +12,7 @@ use crate::sabotage::Sabotage;
 use crate::sim_process::SimProcess;
 use crate::store::SimStore;
 use crate::trace::Trace;
+use openraft::rt::WatchReceiver;
 use parking_lot::Mutex;
 use siltstone_core::CommitIndex;
 use siltstone_disk::LossyDisk;
@@ -190,7 +191,7 @@ impl World {
     pub fn leader(&self) -> Option<u64> {
         let leading = self.all_running().into_iter().filter(|(_, node)| node.is_leader());
         leading
-            .max_by_key(|(_, node)| node.raft().metrics().borrow().current_term)
+            .max_by_key(|(_, node)| node.raft().metrics().borrow_watched().current_term)
             .map(|(life, _)| life.member)
     }
 
@@ -214,26 +215,18 @@ impl World {
     }
 
     fn observe_one(&self, life: &SimProcess, node: &MetadataNode) {
-        let (leads, vote, applied, end) = {
+        let (leads, vote, applied) = {
             let metrics = node.raft().metrics();
-            let metrics = metrics.borrow();
+            let metrics = metrics.borrow_watched();
             let applied = metrics.last_applied.map(|id| LogId {
                 term: id.leader_id.term,
                 leader: id.leader_id.node_id,
                 index: id.index,
             });
             let vote = (metrics.vote.leader_id.term, metrics.vote.leader_id.node_id);
-            (
-                node.is_leader().then_some(metrics.vote.leader_id),
-                vote,
-                applied,
-                metrics.running_state.as_ref().err().map(ToString::to_string),
-            )
+            (node.is_leader().then_some(metrics.vote.leader_id), vote, applied)
         };
-        // A panic in the Raft task is not visible anywhere else.
-        let end = end.or_else(|| {
-            node.raft().metrics().has_changed().is_err().then(|| "the Raft task panicked".to_owned())
-        });
+        let end = node.raft_end();
         let mut seen = life.seen.lock();
         // Check only once after a start, because the metrics may lag later on.
         if !std::mem::replace(&mut seen.is_vote_checked, true) {

@@ -122,8 +122,9 @@ impl Indexer {
         let cache = match cache {
             // Opened even if the cache is disabled, to remove the files of an earlier process.
             Some(directory) => {
-                Some(DiskCache::open(config.cache, directory, reads.clone(), metadata.manifest()).await)
-                    .filter(|_| config.cache.bytes_max > 0)
+                let cache =
+                    DiskCache::open(config.cache, directory, reads.clone(), metadata.manifest()).await;
+                (config.cache.bytes_max > 0).then_some(cache)
             }
             None => None,
         };

@@ -85,6 +85,7 @@ impl TimeProvider for At {
 }
 
 fn provider() -> Arc<CryptoProvider> {
+    #[expect(deprecated, reason = "the alternative, aws-lc, is banned in deny.toml")]
     Arc::new(ring::default_provider())
 }
 

@@ -106,6 +106,7 @@ fn private_tls(address: IpAddr) -> Result<(String, TlsAcceptor)> {
     let certificate = CertificateParams::new([address.to_string()])?
         .signed_by(&key, &Issuer::new(authority, authority_key))?;
     let key = PrivatePkcs8KeyDer::from(key.serialize_der()).into();
+    #[expect(deprecated, reason = "the alternative, aws-lc, is banned in deny.toml")]
     Ok((
         pem,
         Arc::new(

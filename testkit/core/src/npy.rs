@@ -10,7 +10,7 @@ use std::path::Path;
 pub fn halves(path: &Path, dimension: usize) -> Vec<Vec<f32>> {
     let bytes = numbers(path);
     let rows = bytes.chunks_exact(2 * dimension);
-    rows.map(|row| row.chunks_exact(2).map(|half| single(u16::from_le_bytes([half[0], half[1]]))).collect())
+    rows.map(|row| row.as_chunks::<2>().0.iter().map(|half| single(u16::from_le_bytes(*half))).collect())
         .collect()
 }
 
@@ -20,10 +20,7 @@ pub fn halves(path: &Path, dimension: usize) -> Vec<Vec<f32>> {
 /// If the file cannot be read.
 #[must_use]
 pub fn singles(path: &Path) -> Vec<f32> {
-    numbers(path)
-        .chunks_exact(4)
-        .map(|bytes| f32::from_le_bytes([bytes[0], bytes[1], bytes[2], bytes[3]]))
-        .collect()
+    numbers(path).as_chunks::<4>().0.iter().map(|bytes| f32::from_le_bytes(*bytes)).collect()
 }
 
 /// Returns the data after the header.

@@ -60,6 +60,7 @@ struct Repository {
 impl Repository {
     fn new(name: &HubName<'_>) -> Result<Self, String> {
         // This fails only if a provider is already installed.
+        #[expect(deprecated, reason = "the alternative, aws-lc, is banned in deny.toml")]
         let _ = rustls::crypto::ring::default_provider().install_default();
         let mut headers = HeaderMap::new();
         if let Some(token) = variable("HF_TOKEN") {

@@ -117,8 +117,8 @@ impl Block {
         F: FnMut(&mut u64, u64),
     {
         let (first, last) = (usize::from(run.start) / 64, usize::from(run.last) / 64);
-        for word in first..=last {
-            apply(&mut self.0[word], run_mask(run, word));
+        for (word, bits) in (first..).zip(&mut self.0[first..=last]) {
+            apply(bits, run_mask(run, word));
         }
     }
 

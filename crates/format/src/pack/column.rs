@@ -222,7 +222,9 @@ where
         ValueShape::HexLower(digits) | ValueShape::HexUpper(digits) => {
             streams.heads.push(digits);
             for value in values {
-                streams.hex.extend(value.chunks_exact(2).map(|pair| nibble(pair[0]) << 4 | nibble(pair[1])));
+                streams.hex.extend(
+                    value.as_chunks::<2>().0.iter().map(|pair| nibble(pair[0]) << 4 | nibble(pair[1])),
+                );
             }
             if matches!(shape, ValueShape::HexLower(_)) { HEX_LOWER } else { HEX_UPPER }
         }

@@ -168,7 +168,8 @@ impl Slot {
             SlotValues::Hex { at, width, .. }
                 if text.len() == 2 * usize::from(width) && text.iter().all(u8::is_ascii_hexdigit) =>
             {
-                let wanted = text.chunks_exact(2).map(|pair| nibble(pair[0]) << 4 | nibble(pair[1]));
+                let wanted =
+                    text.as_chunks::<2>().0.iter().map(|pair| nibble(pair[0]) << 4 | nibble(pair[1]));
                 let wanted = Vec::from_iter(wanted);
                 let value = |index: usize| &streams.hex[at as usize + index * wanted.len()..];
                 found

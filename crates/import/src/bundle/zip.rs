@@ -88,7 +88,8 @@ impl ZipReader {
                 continue;
             }
             // The ZIP64 field holds only the values that overflowed, in this order.
-            let mut large = extra_field(&extra, 1).chunks_exact(8).map(|bytes| field(bytes, 0, 8));
+            let mut large =
+                extra_field(&extra, 1).as_chunks().0.iter().map(|bytes| u64::from_le_bytes(*bytes));
             let [bytes, compressed_bytes, offset] = [get(24, 4), get(20, 4), get(42, 4)].map(|value| {
                 if value == u64::from(u32::MAX) { large.next().unwrap_or(value) } else { value }
             });

@@ -110,9 +110,8 @@ impl WorkloadMessages {
         let weight: u64 = word()?.parse().map_err(|_| "the weight is not a number")?;
         let severity = word()?;
         let severity = SEVERITIES.into_iter().find(|known| *known == severity).ok_or("unknown severity")?;
-        let (body, attributes) = word()?
-            .split_once(" @@ ")
-            .map_or((line.splitn(3, ' ').nth(2).unwrap_or_default(), ""), |parts| parts);
+        let (body, attributes) =
+            word()?.split_once(" @@ ").unwrap_or((line.splitn(3, ' ').nth(2).unwrap_or_default(), ""));
         let attributes = attributes
             .split_ascii_whitespace()
             .map(|attribute| {

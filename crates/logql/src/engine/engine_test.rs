@@ -169,10 +169,10 @@ fn counts(
             counts.push((labels, vec![0; steps.len()]));
             counts.len() - 1
         });
-        for step in 0..steps.len() {
+        for (step, total) in counts[place].1.iter_mut().enumerate() {
             let (after_ns, until_ns) = range.window_ns(steps.time_ns(step));
             let is_within = after_ns < entry.timestamp_ns && entry.timestamp_ns <= until_ns;
-            counts[place].1[step] += if !is_within {
+            *total += if !is_within {
                 0
             } else if count.is_bytes {
                 entry.line.len() as u64

@@ -53,6 +53,7 @@ impl Transport {
             detail: format!("failed to create an HTTP client: {}", with_causes(&error)),
         };
         // This fails only if a provider is already installed.
+        #[expect(deprecated, reason = "the alternative, aws-lc, is banned in deny.toml")]
         let _ = rustls::crypto::ring::default_provider().install_default();
         let mut builder = reqwest::Client::builder()
             .user_agent(concat!("siltstone/", env!("CARGO_PKG_VERSION")))

@@ -10,6 +10,7 @@ use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
 /// Returns the built-in crypto provider, regardless of any process-wide default.
 pub(crate) fn provider() -> Arc<CryptoProvider> {
+    #[expect(deprecated, reason = "the alternative, aws-lc, is banned in deny.toml")]
     Arc::new(ring::default_provider())
 }
 

@@ -54,6 +54,7 @@ pub(super) struct HttpsClient(Reread<Client>);
 impl HttpsClient {
     pub(super) fn new(ca_file: Option<PathBuf>) -> Result<Self, AuthError> {
         // Fails only if a provider is already installed.
+        #[expect(deprecated, reason = "the alternative, aws-lc, is banned in deny.toml")]
         let _ = rustls::crypto::ring::default_provider().install_default();
         let client = Reread::open(Vec::from_iter(ca_file), POLL_INTERVAL, |files: &[Vec<u8>]| {
             let invalid = |reason: String| AuthError::OidcConfig { reason };

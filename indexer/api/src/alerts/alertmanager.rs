@@ -74,6 +74,7 @@ impl Alertmanager {
         let urls = urls.iter().map(|url| parse(&format!("{}/api/v2/alerts", url.trim_end_matches('/'))));
         let urls = urls.collect::<Result<Vec<_>, _>>()?;
         // Fails only if a provider is already installed.
+        #[expect(deprecated, reason = "the alternative, aws-lc, is banned in deny.toml")]
         let _ = rustls::crypto::ring::default_provider().install_default();
         let mut client = reqwest::Client::builder()
             .timeout(Self::TIMEOUT)

@@ -71,8 +71,8 @@ fn a_line_is_bounded_whatever_the_caller_sends() {
         let long = piece.repeat(20_000);
         let header = if piece == "\n" { "\t".repeat(9_000) + "x" } else { long.clone() };
         let request = Request::post(format!("/{}", "x".repeat(9_000)))
-            .header("user-agent", &header)
-            .header("x-forwarded-for", &header);
+            .header("user-agent", header.as_bytes())
+            .header("x-forwarded-for", header.as_bytes());
         let mut event = AuditEvent::of(&request.body(Body::empty()).unwrap(), 0);
         event.caller = Some(Ok((long.clone(), "oidc")));
         event.namespaces =

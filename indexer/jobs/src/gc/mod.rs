@@ -144,12 +144,11 @@ impl GarbageCollector {
     /// each other's deletes. Runs until dropped.
     pub async fn run(self: Arc<Self>, problems: BackgroundErrors) {
         let mut reassignments = self.job.assignment().changes();
-        for round in 0_u32.. {
+        for round in (0..self.config.rounds_per_list.max(1)).cycle() {
             while !self.job.assignment().contains(CLUSTER_WIDE) {
                 reassignments.next().await;
             }
-            let with_list = round.is_multiple_of(self.config.rounds_per_list.max(1));
-            self.collect_and_report(with_list, &problems).await;
+            self.collect_and_report(round == 0, &problems).await;
             let next_round = Instant::now() + Duration::from_millis(self.config.round_ms);
             while self.config.is_sole_reader && Instant::now() + CHECK_INTERVAL < next_round {
                 sleep(CHECK_INTERVAL).await;

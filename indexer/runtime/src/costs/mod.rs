@@ -143,7 +143,6 @@ impl CostTracker {
     }
 
     /// Keeps the meter up to date and saves it. Runs until dropped.
-    #[must_use]
     pub fn run(self) -> BoxFuture<'static, ()> {
         // Run concurrently, so that a hanging object store does not stop the meter.
         Box::pin(async move {

@@ -126,7 +126,7 @@ pub(crate) fn words(pattern: &[u8]) -> impl Iterator<Item = Word<'_>> {
 }
 
 fn is_date(word: &[u8]) -> bool {
-    word.len() == 3 && is_capitalized(word) && CALENDAR.chunks_exact(3).any(|name| name == word)
+    word.len() == 3 && is_capitalized(word) && CALENDAR.as_chunks::<3>().0.iter().any(|name| name == word)
 }
 
 impl Word<'_> {

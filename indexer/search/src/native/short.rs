@@ -38,7 +38,7 @@ impl ShortQueries {
         let workers = runtime.metrics().num_workers();
         let next = |running: usize| (running < workers - workers.div_ceil(FREE_SHARE)).then_some(running + 1);
         runtime.runtime_flavor() == RuntimeFlavor::MultiThread
-            && self.0.fetch_update(Ordering::Relaxed, Ordering::Relaxed, next).is_ok()
+            && self.0.try_update(Ordering::Relaxed, Ordering::Relaxed, next).is_ok()
     }
 }
 

@@ -87,7 +87,7 @@ pub(crate) fn blocks(bytes: &[u8]) -> Range<usize> {
 pub(crate) fn uncompressed(bytes: &[u8]) -> Vec<u8> {
     let (mut out, mut start) = (bytes[..HEADER_BYTES].to_vec(), HEADER_BYTES);
     let mut directory = bytes[blocks(bytes).end..].to_vec();
-    for (number, entry) in directory.chunks_exact_mut(ENTRY_BYTES).take(BLOCKS).enumerate() {
+    for (number, entry) in directory.as_chunks_mut::<ENTRY_BYTES>().0.iter_mut().take(BLOCKS).enumerate() {
         let end = start + u32_at(entry, 4);
         let block = uncompressed_block(number, &bytes[start..end]);
         entry[4..12].copy_from_slice(&(block.len() as u64).to_le_bytes());

@@ -50,7 +50,7 @@ pub(super) fn encode_signs(
         - factor * sum_of(residual, centre, |element, centre| if element >= 0.0 { centre } else { -centre });
     let (bits, tail) = blocks[at / BLOCK_ROWS * size..][..size].split_at_mut(BLOCK_ROWS * width);
     // The padded dimension is a multiple of 64, so the width is a multiple of eight.
-    for (part, bytes) in bits.as_chunks_mut::<BLOCK_ROWS>().0.chunks_exact_mut(8).enumerate() {
+    for (part, bytes) in bits.as_chunks_mut::<BLOCK_ROWS>().0.as_chunks_mut::<8>().0.iter_mut().enumerate() {
         let mut signs = [0_u8; 8];
         for bit in 0..8 {
             let elements = &residual[bit * width + 8 * part..][..8];

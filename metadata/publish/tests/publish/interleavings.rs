@@ -222,7 +222,7 @@ impl World {
     }
 
     async fn change(&self) {
-        for number in 0_u64.. {
+        for number in 0..u64::MAX {
             self.random.pause(600).await;
             let name = format!("n{}", self.random.below(40));
             if self.random.below(3) == 0 {

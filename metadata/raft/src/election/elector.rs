@@ -1,7 +1,7 @@
 //! Starts elections with pre-vote, and silences a leader that has lost its quorum or whose disk stalls.
 //!
-//! openraft 0.9 has no pre-vote, check-quorum or leadership transfer. Its election timer is therefore
-//! disabled, and this task replaces it:
+//! openraft's election timer is disabled, and this task replaces it. openraft's pre-vote and leadership
+//! transfer need messages that released members do not know, and ignore the state of the disk.
 //! - After a randomized election timeout, a member runs a pre-vote and campaigns only if a quorum would vote
 //!   for it. So a fully or partly partitioned member does not depose the leader when it reconnects (Ongaro's
 //!   thesis, section 9.6).
@@ -20,6 +20,7 @@ use crate::network::{Peer, PeerRequest, PeerResponse, PreVote};
 use crate::node::{Inner, Ticker};
 use crate::sabotage::{Sabotage, is_sabotaged};
 use openraft::ServerState;
+use openraft::rt::WatchReceiver;
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use siltstone_core::FailureLogLimiter;
@@ -81,7 +82,7 @@ impl Elector {
         tokio::spawn(async move {
             while let Some(inner) = ticker.next().await {
                 elector.detect_pause(&inner);
-                if inner.raft.metrics().borrow().state == ServerState::Leader {
+                if inner.raft.metrics().borrow_watched().state == ServerState::Leader {
                     elector.tick_as_leader(&inner);
                 } else {
                     elector.tick_as_follower(&inner).await;
@@ -181,13 +182,19 @@ impl Elector {
         {
             return;
         }
-        let membership = inner.raft.metrics().borrow().membership_config.membership().clone();
-        let own_id = inner.config.node_id;
-        if !membership.voter_ids().any(|id| id == own_id) {
+        let metrics = inner.raft.metrics().borrow_watched().clone();
+        let (membership, own_id) = (metrics.membership_config.membership(), inner.config.node_id);
+        // LV-1: a demoted voter campaigns until its demotion is committed. The remaining voters may lack that
+        // entry, and then need the vote of this member, which has the longer log.
+        if !membership
+            .voter_ids()
+            .chain(metrics.committed_membership_config.voter_ids())
+            .any(|id| id == own_id)
+        {
             return;
         }
         self.timeout = self.draw_timeout(inner);
-        let is_granted = is_requested || self.run_pre_vote(inner, &membership).await;
+        let is_granted = is_requested || self.run_pre_vote(inner, membership).await;
         // A vote in progress takes precedence. Its candidate may have timed out, but only if the disk stalls.
         let gate = tokio::time::timeout(inner.config.pre_vote_timeout(), inner.contacts.vote_gate()).await;
         let can_stand = gate.is_ok() && !inner.is_stalled.load(Ordering::Acquire);
@@ -206,7 +213,7 @@ impl Elector {
             );
             self.stood = Some(Instant::now());
             // An error means that Raft has stopped, which the supervisor reports.
-            let _ = inner.raft.trigger().elect().await;
+            let _ = inner.raft.trigger().elect(false).await;
         }
     }
 

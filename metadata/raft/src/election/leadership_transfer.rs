@@ -7,6 +7,7 @@
 use crate::network::{Peer, PeerHello, PeerRequest};
 use crate::node::Inner;
 use openraft::ServerState;
+use openraft::rt::WatchReceiver;
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -66,7 +67,8 @@ impl Inner {
             return;
         }
         let _stays = TransferGuard { inner: self, is_done: false };
-        let voters: BTreeSet<u64> = self.raft.metrics().borrow().membership_config.voter_ids().collect();
+        let voters: BTreeSet<u64> =
+            self.raft.metrics().borrow_watched().membership_config.voter_ids().collect();
         let hellos = self.hello_members().await.into_iter();
         let fit: BTreeSet<u64> = hellos
             .filter(|(peer, hello)| voters.contains(&peer.id) && hello.as_ref().is_some_and(&is_better))
@@ -115,7 +117,11 @@ impl Inner {
     }
 
     fn another_leads(&self) -> bool {
-        self.raft.metrics().borrow().current_leader.is_some_and(|leader| leader != self.config.node_id)
+        self.raft
+            .metrics()
+            .borrow_watched()
+            .current_leader
+            .is_some_and(|leader| leader != self.config.node_id)
     }
 
     /// Waits for an eligible voter to have the whole log. At the deadline, returns the most up-to-date
@@ -125,7 +131,7 @@ impl Inner {
         F: Fn(u64) -> bool,
     {
         loop {
-            let metrics = self.raft.metrics().borrow().clone();
+            let metrics = self.raft.metrics().borrow_watched().clone();
             if metrics.state != ServerState::Leader {
                 return None;
             }

@@ -1,7 +1,7 @@
 //! Leader election: when a member campaigns, when a leader stops sending heartbeats, and leadership transfer.
 //!
-//! openraft 0.9 has no pre-vote, check-quorum or leadership transfer. This module adds them, and openraft's
-//! election timer is disabled. In addition, a member whose disk stalls neither campaigns nor leads.
+//! This module replaces openraft's election timer, and adds pre-vote, check-quorum and leadership transfer. A
+//! member whose disk stalls neither campaigns nor leads.
 //!
 //! Not handled here: terms and vote counting (openraft), and responses to candidates (`network::handler`).
 //! The group uses no leader leases: a linearizable read confirms leadership with a quorum.

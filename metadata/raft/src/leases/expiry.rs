@@ -5,6 +5,7 @@
 
 use super::table::{LeaderState, LeaseTable};
 use crate::node::{Inner, Ticker};
+use openraft::rt::WatchReceiver;
 use parking_lot::Mutex;
 use siltstone_core::Epoch;
 use siltstone_format::command::CommandBody;
@@ -66,7 +67,7 @@ impl Inner {
     fn check_leases(self: &Arc<Self>) {
         // Keep this borrow short: borrowing the metrics twice can deadlock with a writer that waits for the
         // first borrow.
-        let term = self.raft.metrics().borrow().current_term;
+        let term = self.raft.metrics().borrow_watched().current_term;
         let is_deaf = self.check_accepts_proposals().is_err();
         let lead = self.is_leader().then_some(LeaderState { term, is_deaf });
         let live: Vec<Epoch> = if lead.is_some() {

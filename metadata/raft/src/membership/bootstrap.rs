@@ -15,7 +15,7 @@ use crate::error_text::ErrorText;
 use crate::network::{Peer, PeerHello};
 use crate::node::Inner;
 use openraft::BasicNode;
-use openraft::error::{InitializeError, RaftError};
+use openraft::errors::{InitializeError, RaftError};
 use std::collections::BTreeMap;
 use std::time::Duration;
 

@@ -7,7 +7,8 @@ use super::error::MembershipError;
 use crate::error_text::ErrorText;
 use crate::network::Peer;
 use crate::node::{Inner, MetadataNode};
-use openraft::error::{ChangeMembershipError, ClientWriteError, RaftError};
+use openraft::errors::{ChangeMembershipError, ClientWriteError, RaftError};
+use openraft::rt::WatchReceiver;
 use openraft::{BasicNode, ChangeMembers, ServerState};
 use siltstone_core::Incarnation;
 use std::collections::{BTreeMap, BTreeSet};
@@ -92,7 +93,7 @@ impl MetadataNode {
         if voters.is_empty() {
             return Err(MembershipError::NoVoters);
         }
-        let metrics = inner.raft.metrics().borrow().clone();
+        let metrics = inner.raft.metrics().borrow_watched().clone();
         let membership = metrics.membership_config.membership();
         let present: BTreeSet<u64> = membership.voter_ids().collect();
         for id in voters {
@@ -122,7 +123,15 @@ impl MetadataNode {
         if inner.member(id).is_none() {
             return Err(inner.no_member(id));
         }
-        if inner.raft.metrics().borrow().membership_config.membership().voter_ids().any(|voter| voter == id) {
+        if inner
+            .raft
+            .metrics()
+            .borrow_watched()
+            .membership_config
+            .membership()
+            .voter_ids()
+            .any(|voter| voter == id)
+        {
             return Err(MembershipError::HasVote { id });
         }
         if id == inner.config.node_id {
@@ -144,7 +153,7 @@ impl Inner {
     pub(crate) fn finish_change(self: &Arc<Self>) {
         let is_halfway = {
             let metrics = self.raft.metrics();
-            let metrics = metrics.borrow();
+            let metrics = metrics.borrow_watched();
             let membership = &metrics.membership_config;
             // The joint configuration must be committed, because it could otherwise still be rolled back.
             membership.membership().get_joint_config().len() > 1
@@ -201,7 +210,7 @@ impl Inner {
     fn member(&self, id: u64) -> Option<Peer> {
         self.raft
             .metrics()
-            .borrow()
+            .borrow_watched()
             .membership_config
             .membership()
             .get_node(&id)
@@ -216,11 +225,11 @@ impl Inner {
         F: Future,
     {
         let mut metrics = self.raft.metrics();
-        let term = metrics.borrow().current_term;
+        let term = metrics.borrow_watched().current_term;
         let has_ended = async {
             // An error means that Raft has stopped.
             let _ = metrics
-                .wait_for(|metrics| metrics.state != ServerState::Leader || metrics.current_term != term)
+                .wait_until(|metrics| metrics.state != ServerState::Leader || metrics.current_term != term)
                 .await;
             tokio::time::sleep(self.config.election_timeout_max()).await;
         };
@@ -266,11 +275,14 @@ impl Inner {
         match changed.ok_or_else(|| unknowable("the member is no longer the leader".to_owned()))? {
             Ok(_) => Ok(()),
             Err(RaftError::APIError(ClientWriteError::ChangeMembershipError(error))) => Err(match error {
-                ChangeMembershipError::InProgress(_) => MembershipError::Busy,
+                ChangeMembershipError::InProgress(_) | ChangeMembershipError::UncommittedLeaderLog(_) => {
+                    MembershipError::Busy
+                }
                 ChangeMembershipError::EmptyMembership(_) => MembershipError::NoVoters,
                 ChangeMembershipError::LearnerNotFound(missing) => {
                     MembershipError::Unknown { id: missing.node_id }
                 }
+                other => unknowable(other.to_string()),
             }),
             // As with any proposal, the entry may already have been appended.
             Err(error) => Err(unknowable(error.error_text())),

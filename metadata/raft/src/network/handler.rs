@@ -1,14 +1,13 @@
-//! Handles requests from other members. A follower acknowledges entries only once they are durable; see
-//! `storage::durable`.
+//! Handles requests from other members.
 
-use super::transport::{PeerRequest, PeerResponse, PreVote, SnapshotRequest};
+use super::transport::{AppendResponse, PeerRequest, PeerResponse, PreVote, SnapshotRequest};
 use crate::error_text::ErrorText;
 use crate::membership::CandidateIdentity;
 use crate::node::Inner;
-use crate::storage::acknowledged;
-use crate::types::{LogId, RaftTypes};
-use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse};
-use openraft::{ServerState, Snapshot};
+use crate::types::{RaftTypes, Snapshot};
+use openraft::ServerState;
+use openraft::raft::{AppendEntriesRequest, AppendError};
+use openraft::rt::WatchReceiver;
 use std::sync::atomic::Ordering;
 use tokio::time::Instant;
 
@@ -42,8 +41,12 @@ impl Inner {
         match request {
             PeerRequest::Hello { from } => Ok(PeerResponse::Hello(self.hello(from).await)),
             PeerRequest::Append(request) => self.append_entries(request).await.map(PeerResponse::Append),
-            PeerRequest::Vote(request) => {
+            PeerRequest::Vote(mut request) => {
                 let _gate = self.contacts.vote_gate().await;
+                // A leader that a quorum follows denies votes, unless it has authorized the election.
+                if self.is_handing_over.load(Ordering::Acquire) && self.is_leader() {
+                    request.leadership_transfer_from = self.log_store.vote().map_err(ended)?;
+                }
                 let response = self.raft.vote(request).await.map_err(ended)?;
                 if response.vote_granted {
                     self.contacts.heard_leader();
@@ -63,20 +66,13 @@ impl Inner {
                 Ok(PeerResponse::Campaign)
             }
             PeerRequest::Snapshot(SnapshotRequest { vote, meta, machine }) => {
-                let last = meta.last_log_id;
                 let response = self
                     .raft
-                    .install_full_snapshot(vote, Snapshot { meta, snapshot: Box::new(machine) })
+                    .install_full_snapshot(vote, Snapshot { meta, snapshot: machine })
                     .await
                     .map_err(ended)?;
-                // openraft treats a snapshot of already applied entries as installed, and the leader treats
-                // the response as an acknowledgement of those entries. But this member may only have them in
-                // memory (WA-1).
                 if response.vote == vote {
                     self.contacts.heard_leader();
-                    if let Some(last) = last {
-                        self.until_durable(last).await?;
-                    }
                 }
                 Ok(PeerResponse::Snapshot(response))
             }
@@ -108,43 +104,39 @@ impl Inner {
     async fn append_entries(
         &self,
         request: AppendEntriesRequest<RaftTypes>,
-    ) -> Result<AppendEntriesResponse<u64>, PeerError> {
-        let (vote, before) = (request.vote, request.prev_log_id);
-        let last = request.entries.last().map(|entry| entry.log_id).or(before);
+    ) -> Result<AppendResponse, PeerError> {
+        let (vote, leader_commit) = (request.vote, request.leader_commit);
+        let log_ids: Vec<_> = request.entries.iter().map(|entry| entry.log_id).collect();
         // The first request from a new leader makes this member persist a vote for it.
         let is_new = self.log_store.vote().map_err(ended)? != Some(vote);
-        let gate = if is_new { Some(self.contacts.vote_gate().await) } else { None };
-        let response = self.raft.append_entries(request).await.map_err(ended)?;
-        if !matches!(response, AppendEntriesResponse::HigherVote(_)) {
-            self.contacts.heard_leader();
-        }
-        drop(gate);
-        let Some(acknowledged) = acknowledged(last, &response) else { return Ok(response) };
-        let durable = self
-            .log_store
-            .until_durable_part(before, acknowledged, self.config.part_timeout_follower())
-            .await
-            .map_err(ended)?;
-        // During the wait, this member may have voted for another leader, which may have truncated these
-        // entries. The acknowledgement would then count for missing entries. If the vote is unchanged, no
-        // other leader has modified the log.
-        match self.log_store.vote() {
-            Ok(Some(now)) if now != vote => Ok(AppendEntriesResponse::HigherVote(now)),
-            Ok(_) if durable == acknowledged => Ok(response),
-            Ok(_) => Ok(AppendEntriesResponse::PartialSuccess(Some(durable))),
-            Err(error) => Err(ended(error)),
-        }
-    }
-
-    /// Waits until an entry in this member's log, and all entries before it, are durable.
-    async fn until_durable(&self, last: LogId) -> Result<(), PeerError> {
-        let durable = self.log_store.durable().wait(last.index).await;
-        durable.map_err(|_| PeerError::Ended { reason: "its log has failed".to_owned() })
+        let _gate = if is_new { Some(self.contacts.vote_gate().await) } else { None };
+        let whole = self.raft.append_entries(request);
+        // While entries keep arriving and a sync outlasts the leader's timeout, each retry has more entries
+        // and none completes. So the durable prefix is acknowledged in time, through a heartbeat after it.
+        let part = async {
+            tokio::time::sleep(self.config.part_timeout()).await;
+            let durable = self.raft.watch_log_progress().get()?.last_log_id;
+            let prev_log_id = durable.filter(|durable| log_ids.contains(durable))?.into();
+            let heartbeat = AppendEntriesRequest { vote, prev_log_id, entries: Vec::new(), leader_commit };
+            self.raft.append_entries(heartbeat).await.ok()?.ok()
+        };
+        let response = tokio::select! {
+            biased;
+            result = whole => match result.map_err(ended)? {
+                Ok(_) => AppendResponse::Success,
+                Err(AppendError::Conflict { .. }) => AppendResponse::Conflict,
+                Err(AppendError::HigherVote(higher)) => return Ok(AppendResponse::HigherVote(higher)),
+            },
+            Some(part) = part => AppendResponse::PartialSuccess(part),
+        };
+        self.contacts.heard_leader();
+        Ok(response)
     }
 
     /// Returns whether this member would vote for the candidate, without changing any state.
     fn would_vote(&self, request: &PreVote) -> Result<bool, PeerError> {
-        let leads = self.raft.metrics().borrow().state == ServerState::Leader && !self.contacts.is_silent();
+        let leads =
+            self.raft.metrics().borrow_watched().state == ServerState::Leader && !self.contacts.is_silent();
         let has_leader = self.contacts.leader_silence() < self.config.election_timeout_min()
             || (leads && self.has_quorum());
         let own = self.log_store.last_log_id().map_err(ended)?;

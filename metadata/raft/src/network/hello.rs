@@ -6,6 +6,7 @@
 use super::transport::{Peer, PeerHello, PeerRequest, PeerResponse};
 use crate::membership::BootstrapPhase;
 use crate::node::Inner;
+use openraft::rt::WatchReceiver;
 use std::time::Duration;
 
 /// The timeout of one hello request.
@@ -47,7 +48,7 @@ impl Inner {
 
     /// Sends a hello request to all other members. The response is `None` for unreachable ones.
     pub(crate) async fn hello_members(&self) -> Vec<(Peer, Option<PeerHello>)> {
-        let membership = self.raft.metrics().borrow().membership_config.clone();
+        let membership = self.raft.metrics().borrow_watched().membership_config.clone();
         let others = membership.membership().nodes().filter(|(id, _)| **id != self.config.node_id);
         let requests = others.map(|(id, node)| {
             let peer = Peer::from_text(*id, &node.addr);

@@ -8,8 +8,6 @@ mod handler;
 mod hello;
 mod in_process;
 mod raft_network;
-#[cfg(test)]
-mod stale_leader_test;
 mod transport;
 mod wire;
 
@@ -17,7 +15,7 @@ pub use handler::PeerError;
 pub use in_process::{InProcessNetwork, MemberTransport};
 pub(crate) use raft_network::Network;
 pub use transport::{
-    Candidate, NoPeers, Peer, PeerHello, PeerRequest, PeerResponse, PreVote, SnapshotRequest, Transport,
-    TransportError,
+    AppendResponse, Candidate, NoPeers, Peer, PeerHello, PeerRequest, PeerResponse, PreVote, SnapshotRequest,
+    Transport, TransportError,
 };
 pub use wire::{WireLogId, WireRequest, WireResponse, WireVote};

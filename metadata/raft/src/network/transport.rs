@@ -4,12 +4,9 @@
 //! (`handler`), and the wire form (`wire`).
 
 use crate::membership::BootstrapPhase;
-use crate::types::{LogId, RaftTypes, SnapshotBytes, SnapshotMeta};
+use crate::types::{LogId, RaftTypes, SnapshotBytes, SnapshotMeta, Vote};
 use async_trait::async_trait;
-use openraft::Vote;
-use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, VoteRequest, VoteResponse,
-};
+use openraft::raft::{AppendEntriesRequest, SnapshotResponse, VoteRequest, VoteResponse};
 use siltstone_core::Incarnation;
 
 /// A transport to the other members.
@@ -91,7 +88,7 @@ pub enum PeerRequest {
     /// Log entries or a heartbeat from the leader.
     Append(AppendEntriesRequest<RaftTypes>),
     /// A vote request from a candidate.
-    Vote(VoteRequest<u64>),
+    Vote(VoteRequest<RaftTypes>),
     /// A pre-vote request. It changes no state.
     PreVote(PreVote),
     /// Asks the successor in a leadership transfer to start an election (`TimeoutNow` in Raft).
@@ -133,7 +130,7 @@ pub struct Candidate {
 #[derive(Clone, Debug)]
 pub struct SnapshotRequest {
     /// The leader's vote.
-    pub vote: Vote<u64>,
+    pub vote: Vote,
     /// The snapshot's Raft metadata.
     pub meta: SnapshotMeta,
     /// The snapshot's payload.
@@ -143,10 +140,10 @@ pub struct SnapshotRequest {
 /// Responses, in the same order as the requests.
 #[derive(PartialEq, Eq, Debug)]
 pub enum PeerResponse {
-    /// The response to an append. Success means that the entries are durable.
-    Append(AppendEntriesResponse<u64>),
+    /// The response to an append.
+    Append(AppendResponse),
     /// The response to a vote request.
-    Vote(VoteResponse<u64>),
+    Vote(VoteResponse<RaftTypes>),
     /// The response to a pre-vote request.
     PreVote {
         /// The member would grant its vote.
@@ -157,9 +154,22 @@ pub enum PeerResponse {
     /// The member will start an election.
     Campaign,
     /// The response to a snapshot. It is durable and installed unless the returned vote differs.
-    Snapshot(SnapshotResponse<u64>),
+    Snapshot(SnapshotResponse<RaftTypes>),
     /// The member's identity.
     Hello(PeerHello),
+}
+
+/// A follower's response to an append.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum AppendResponse {
+    /// All entries are durable.
+    Success,
+    /// The entries up to this one are durable.
+    PartialSuccess(Option<LogId>),
+    /// The follower has seen a higher vote.
+    HigherVote(Vote),
+    /// The follower's log does not match the previous log id.
+    Conflict,
 }
 
 /// An error calling a member.

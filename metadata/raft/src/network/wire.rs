@@ -3,14 +3,14 @@
 //! Entries and snapshot metadata are sent in their on-disk encoding, which has checksums. Not handled here:
 //! the protocol that carries them.
 
-use super::transport::{Candidate, PeerHello, PeerRequest, PeerResponse, PreVote, SnapshotRequest};
-use crate::storage::{decode_entry, decode_snapshot_file, encode_entry, encode_snapshot_file};
-use crate::types::{LogId, SnapshotBytes};
-use bytes::Bytes;
-use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, VoteRequest, VoteResponse,
+use super::transport::{
+    AppendResponse, Candidate, PeerHello, PeerRequest, PeerResponse, PreVote, SnapshotRequest,
 };
-use openraft::{CommittedLeaderId, Vote};
+use crate::storage::{decode_entry, decode_snapshot_file, encode_entry, encode_snapshot_file};
+use crate::types::{LogId, SnapshotBytes, Vote};
+use bytes::Bytes;
+use openraft::raft::{AppendEntriesRequest, SnapshotResponse, VoteRequest, VoteResponse};
+use openraft::vote::leader_id_adv::LeaderId;
 use siltstone_format::envelope::EnvelopeError;
 
 /// A log id.
@@ -168,7 +168,7 @@ impl TryFrom<WireRequest> for PeerRequest {
                 })
             }
             WireRequest::Vote { vote, last } => {
-                Self::Vote(VoteRequest { vote: vote.into(), last_log_id: last.map(Into::into) })
+                Self::Vote(VoteRequest::new(vote.into(), last.map(Into::into)))
             }
             WireRequest::PreVote { last, candidate } => {
                 Self::PreVote(PreVote { last_log_id: last.map(Into::into), candidate })
@@ -190,14 +190,12 @@ impl TryFrom<WireRequest> for PeerRequest {
 impl From<PeerResponse> for WireResponse {
     fn from(response: PeerResponse) -> Self {
         match response {
-            PeerResponse::Append(AppendEntriesResponse::Success) => Self::Appended,
-            PeerResponse::Append(AppendEntriesResponse::PartialSuccess(matching)) => {
+            PeerResponse::Append(AppendResponse::Success) => Self::Appended,
+            PeerResponse::Append(AppendResponse::PartialSuccess(matching)) => {
                 Self::AppendedPartly(matching.map(Into::into))
             }
-            PeerResponse::Append(AppendEntriesResponse::HigherVote(vote)) => {
-                Self::AppendHigherVote(vote.into())
-            }
-            PeerResponse::Append(AppendEntriesResponse::Conflict) => Self::AppendConflict,
+            PeerResponse::Append(AppendResponse::HigherVote(vote)) => Self::AppendHigherVote(vote.into()),
+            PeerResponse::Append(AppendResponse::Conflict) => Self::AppendConflict,
             PeerResponse::Vote(inner) => Self::Vote {
                 vote: inner.vote.into(),
                 is_granted: inner.vote_granted,
@@ -214,14 +212,12 @@ impl From<PeerResponse> for WireResponse {
 impl From<WireResponse> for PeerResponse {
     fn from(wire: WireResponse) -> Self {
         match wire {
-            WireResponse::Appended => Self::Append(AppendEntriesResponse::Success),
+            WireResponse::Appended => Self::Append(AppendResponse::Success),
             WireResponse::AppendedPartly(matching) => {
-                Self::Append(AppendEntriesResponse::PartialSuccess(matching.map(Into::into)))
+                Self::Append(AppendResponse::PartialSuccess(matching.map(Into::into)))
             }
-            WireResponse::AppendHigherVote(vote) => {
-                Self::Append(AppendEntriesResponse::HigherVote(vote.into()))
-            }
-            WireResponse::AppendConflict => Self::Append(AppendEntriesResponse::Conflict),
+            WireResponse::AppendHigherVote(vote) => Self::Append(AppendResponse::HigherVote(vote.into())),
+            WireResponse::AppendConflict => Self::Append(AppendResponse::Conflict),
             WireResponse::Vote { vote, is_granted, last } => {
                 Self::Vote(VoteResponse::new(Vote::from(vote), last.map(Into::into), is_granted))
             }
@@ -241,17 +237,17 @@ impl From<LogId> for WireLogId {
 
 impl From<WireLogId> for LogId {
     fn from(wire: WireLogId) -> Self {
-        Self::new(CommittedLeaderId::new(wire.term, wire.leader), wire.index)
+        Self::new(LeaderId { term: wire.term, node_id: wire.leader }, wire.index)
     }
 }
 
-impl From<Vote<u64>> for WireVote {
-    fn from(vote: Vote<u64>) -> Self {
+impl From<Vote> for WireVote {
+    fn from(vote: Vote) -> Self {
         Self { term: vote.leader_id.term, node: vote.leader_id.node_id, committed: vote.committed }
     }
 }
 
-impl From<WireVote> for Vote<u64> {
+impl From<WireVote> for Vote {
     fn from(wire: WireVote) -> Self {
         let vote = if wire.committed { Self::new_committed } else { Self::new };
         vote(wire.term, wire.node)

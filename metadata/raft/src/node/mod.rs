@@ -25,10 +25,12 @@ use crate::leases::LeaseExpiry;
 use crate::membership::{Admission, CommandVersions};
 use crate::metrics::NodeMetrics;
 use crate::network::{PeerError, PeerRequest, PeerResponse, Transport};
-use crate::storage::LogStore;
-use crate::types::{Raft, RaftTypes};
+use crate::storage::{LogStore, StateMachine};
+use crate::types::RaftTypes;
+use futures::FutureExt;
 use futures::future::BoxFuture;
-use openraft::ServerState;
+use openraft::rt::WatchReceiver;
+use openraft::{Raft, ReadPolicy, ServerState};
 use parking_lot::Mutex;
 use proposal_block::ProposalBlock;
 use readiness::Readiness;
@@ -57,7 +59,7 @@ pub struct MetadataNode {
 /// State shared by the handle and the background tasks.
 pub(crate) struct Inner {
     pub(crate) config: NodeConfig,
-    pub(crate) raft: Raft,
+    pub(crate) raft: Raft<RaftTypes, StateMachine>,
     pub(crate) wal: Arc<Wal>,
     pub(crate) admission: Arc<Admission>,
     pub(crate) log_store: LogStore,
@@ -183,8 +185,14 @@ impl MetadataNode {
 
     /// Returns the member's openraft instance, for inspection.
     #[must_use]
-    pub fn raft(&self) -> &openraft::Raft<RaftTypes> {
+    pub fn raft(&self) -> &Raft<RaftTypes, StateMachine> {
         &self.inner.raft
+    }
+
+    /// Returns the reason why Raft has stopped, if it has.
+    #[must_use]
+    pub fn raft_end(&self) -> Option<String> {
+        self.inner.raft_end()
     }
 
     /// Returns whether this member believes that it is the leader.
@@ -223,15 +231,16 @@ impl Inner {
     /// Returns the reason why Raft has stopped, if it has. Its task reports errors but not panics; a panic
     /// only closes the metrics channel.
     pub(crate) fn raft_end(&self) -> Option<String> {
-        let metrics = self.raft.metrics();
-        let error = metrics.borrow().running_state.as_ref().err().map(ErrorText::error_text);
-        error.or_else(|| metrics.has_changed().is_err().then(|| "the Raft task panicked".to_owned()))
+        let mut metrics = self.raft.metrics();
+        let error = metrics.borrow_and_update().running_state.as_ref().err().map(ErrorText::error_text);
+        let is_closed = matches!(metrics.changed().now_or_never(), Some(Err(_)));
+        error.or_else(|| is_closed.then(|| "the Raft task panicked".to_owned()))
     }
 
     pub(crate) async fn read_index_within(&self, limit: Duration) -> Result<CommitIndex, ClientError> {
         let unavailable = |reason: String| ClientError::Unavailable { reason };
-        match tokio::time::timeout(limit, self.raft.get_read_log_id()).await {
-            Ok(Ok((read, _))) => Ok(CommitIndex(read.map_or(0, |log_id| log_id.index))),
+        match tokio::time::timeout(limit, self.raft.get_read_log_id(ReadPolicy::ReadIndex)).await {
+            Ok(Ok((read, _))) => Ok(CommitIndex(read.log_id().index)),
             Ok(Err(error)) => Err(unavailable(error.error_text())),
             Err(_) => Err(unavailable("timed out waiting for a quorum".to_owned())),
         }
@@ -239,7 +248,7 @@ impl Inner {
 
     /// Returns whether a quorum responded to this leader recently.
     pub(crate) fn has_quorum(&self) -> bool {
-        let membership = self.raft.metrics().borrow().membership_config.clone();
+        let membership = self.raft.metrics().borrow_watched().membership_config.clone();
         self.contacts.has_quorum(
             self.config.node_id,
             membership.membership(),
@@ -258,12 +267,12 @@ impl Inner {
     /// vote alone is not enough.
     pub(crate) fn is_leader(&self) -> bool {
         let metrics = self.raft.metrics();
-        let metrics = metrics.borrow();
+        let metrics = metrics.borrow_watched();
         metrics.state == ServerState::Leader && metrics.current_leader == Some(self.config.node_id)
     }
 
     /// Returns the known leader, unless it is this member.
     pub(crate) fn other_leader(&self) -> Option<u64> {
-        self.raft.metrics().borrow().current_leader.filter(|leader| *leader != self.config.node_id)
+        self.raft.metrics().borrow_watched().current_leader.filter(|leader| *leader != self.config.node_id)
     }
 }

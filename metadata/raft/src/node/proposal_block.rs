@@ -10,6 +10,7 @@
 use super::ticker::Ticker;
 use super::{Inner, MetadataNode};
 use crate::network::Peer;
+use openraft::rt::WatchReceiver;
 use siltstone_core::Incarnation;
 use std::sync::Arc;
 use std::time::Duration;
@@ -44,7 +45,7 @@ pub(crate) fn spawn(inner: &Arc<Inner>) -> JoinHandle<()> {
 impl Inner {
     async fn fetch_leader_rejection(&self) -> Option<String> {
         let leader = self.other_leader()?;
-        let membership = self.raft.metrics().borrow().membership_config.clone();
+        let membership = self.raft.metrics().borrow_watched().membership_config.clone();
         let peer = Peer::from_text(leader, &membership.membership().get_node(&leader)?.addr);
         let own = self.manifests.borrow().incarnation;
         // Members of another incarnation may have the same ids and addresses.

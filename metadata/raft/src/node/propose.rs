@@ -9,6 +9,7 @@ use crate::metrics::Outcome;
 use crate::storage::ENTRY_OVERHEAD_BYTES;
 use crate::types::{Applied, Proposal};
 use async_trait::async_trait;
+use openraft::errors::{ClientWriteError, ForwardReason, RaftError};
 use siltstone_core::{CommitIndex, CommitToken, Epoch, Incarnation};
 use siltstone_format::{
     command::{Command, CommandBody, Reply},
@@ -85,6 +86,12 @@ impl Inner {
                 let reply = reply.ok_or_else(|| unknown(format!("Raft returned no reply to {name}")))?;
                 let incarnation = self.manifests.borrow().incarnation;
                 Ok((CommitToken { incarnation, index: CommitIndex(written.log_id.index) }, reply))
+            }
+            // openraft returns this only before it appends the entry.
+            Ok(Err(RaftError::APIError(ClientWriteError::ForwardToLeader(error))))
+                if error.reason == ForwardReason::LeaseExpired =>
+            {
+                Err(unavailable(error.error_text()))
             }
             Ok(Err(error)) => Err(unknown(format!("{name}: {}", error.error_text()))),
             Err(_) => Err(unknown(format!("{name}: no outcome within {} ms", self.config.propose_ms_max))),

@@ -3,6 +3,7 @@
 //! Not handled here: the callers (probes, `status`), and metrics.
 
 use super::Inner;
+use openraft::rt::WatchReceiver;
 use siltstone_core::Incarnation;
 use siltstone_metadata_client::ClientError;
 use std::sync::atomic::Ordering;
@@ -30,7 +31,7 @@ impl Inner {
         if let Some(rejection) = self.rejection.get() {
             return not_yet(&rejection.reason);
         }
-        if self.raft.metrics().borrow().current_leader.is_none() {
+        if self.raft.metrics().borrow_watched().current_leader.is_none() {
             return not_yet("the group has no leader");
         }
         if self.manifests.borrow().incarnation == Incarnation(0) {

@@ -13,12 +13,10 @@ use crate::membership::{Admission, CommandVersions, LogAtStartup, RandomIds, che
 use crate::metrics::NodeMetrics;
 use crate::network::Network;
 use crate::recovery::check_finished;
-use crate::storage::{
-    DurabilityTracker, LOG_DIR, LogStore, SNAPSHOT_DIR, SnapshotStore, StateMachine, UsedMarker,
-};
-use crate::types::Raft;
-use openraft::error::{InitializeError, RaftError};
-use openraft::{BasicNode, SnapshotPolicy};
+use crate::storage::{LOG_DIR, LogStore, SNAPSHOT_DIR, SnapshotStore, StateMachine, UsedMarker};
+use openraft::errors::{InitializeError, RaftError};
+use openraft::rt::WatchReceiver;
+use openraft::{BasicNode, Raft, SnapshotPolicy, StepDownPolicy};
 use parking_lot::Mutex;
 use siltstone_format::command::COMMAND_VERSION_BASE;
 use siltstone_wal::{Slot, WalError, WalParts};
@@ -41,7 +39,7 @@ impl MetadataNode {
         let version_max = config.command_version_max;
         // The members of a new group must see each other before any of them persists a directory id.
         let (drawn, waits) = (RandomIds::new(seed), config.members.len() > 1);
-        let (noted, log_blocking) = (Arc::new(DurabilityTracker::default()), blocking.clone());
+        let log_blocking = blocking.clone();
         let opened = blocking.run(move || {
             check_finished(disk.as_ref(), &dir)?;
             check_has_log(disk.as_ref(), &dir)?;
@@ -64,12 +62,10 @@ impl MetadataNode {
                 log_blocking.clone(),
                 version_max,
             )?;
-            let purge_gate = snapshots.purge_gate().clone();
-            let state_machine = StateMachine::new(snapshots, newest, noted.clone(), log_blocking, feed);
-            let log_store =
-                LogStore::new(node_id, wal.clone(), noted).purging_after(purge_gate).marking(used_marker);
+            let state_machine = StateMachine::new(snapshots, newest, log_blocking, feed);
+            let log_store = LogStore::new(wal.clone()).marking(used_marker);
             let newer = log_store
-                .scan(version_max)
+                .find_newer(version_max)
                 .map_err(|error| StartError::Raft { reason: error.error_text() })?;
             if let Some((index, version)) = newer {
                 return Err(StartError::Newer {
@@ -85,14 +81,7 @@ impl MetadataNode {
 
         let contacts = Arc::new(PeerContacts::new());
         let backoff = Duration::from_millis(config.heartbeat_ms);
-        let part_timeout = config.part_timeout_leader();
-        let network = Network {
-            transport: transport.clone(),
-            log_store: log_store.clone(),
-            contacts: contacts.clone(),
-            backoff,
-            part_timeout,
-        };
+        let network = Network { transport: transport.clone(), contacts: contacts.clone(), backoff };
         let (manifests, removed, feed) =
             (state_machine.watch(), state_machine.removed(), state_machine.feed());
         let versions = CommandVersions::new(state_machine.command_version());
@@ -144,7 +133,7 @@ impl MetadataNode {
             raft.is_initialized().await.map_err(|error| StartError::Raft { reason: error.error_text() })?;
         // A group that started with one member may have grown since.
         let is_alone =
-            raft.metrics().borrow().membership_config.membership().voter_ids().eq([config.node_id]);
+            raft.metrics().borrow_watched().membership_config.membership().voter_ids().eq([config.node_id]);
         let is_single = config.members.len() == 1 && (is_alone || !is_initialized);
         if is_single && !is_initialized {
             let members: BTreeMap<u64, BasicNode> =
@@ -171,7 +160,7 @@ impl MetadataNode {
         if is_single {
             // No other member can be the leader, so skip the election timeout. Any error surfaces in the wait
             // below.
-            let _ = raft.trigger().elect().await;
+            let _ = raft.trigger().elect(false).await;
             self.wait_ready(SINGLE_READY_TIMEOUT).await?;
             // There are no other members to query. If this fails, the first newer command reports the reason.
             let _ = self.inner.raise_version(COMMAND_VERSION_BASE).await;
@@ -188,12 +177,14 @@ fn raft_config(config: &NodeConfig) -> Result<openraft::Config, StartError> {
         // after hearing from a leader during which a member denies votes. Both should be the minimum election
         // timeout.
         enable_elect: false,
+        enable_leader_restore: Some(false),
         election_timeout_min: config.election_ms_min,
         election_timeout_max: config.election_ms_min + 1,
         // A snapshot is sent as a whole, so the transfer time grows with the manifest.
         install_snapshot_timeout: 60_000,
         snapshot_policy: SnapshotPolicy::LogsSinceLast(config.snapshot_entries),
         max_in_snapshot_log_to_keep: config.log_entries_kept,
+        removed_leader_step_down: StepDownPolicy::After(0),
         ..openraft::Config::default()
     };
     raft.validate().map_err(|error| StartError::Raft { reason: error.to_string() })

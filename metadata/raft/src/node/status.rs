@@ -3,6 +3,7 @@
 use super::{Inner, MetadataNode};
 use crate::network::Peer;
 use openraft::ServerState;
+use openraft::rt::WatchReceiver;
 use siltstone_core::Incarnation;
 use std::time::Duration;
 
@@ -91,7 +92,7 @@ impl MetadataNode {
     /// Returns the leader's address, if this member knows it.
     #[must_use]
     pub fn leader_address(&self) -> Option<String> {
-        let metrics = self.inner.raft.metrics().borrow().clone();
+        let metrics = self.inner.raft.metrics().borrow_watched().clone();
         let leader = metrics.current_leader?;
         metrics
             .membership_config
@@ -115,7 +116,7 @@ impl MetadataNode {
 
 impl Inner {
     fn status(&self, not_ready: Option<String>) -> GroupStatus {
-        let metrics = self.raft.metrics().borrow().clone();
+        let metrics = self.raft.metrics().borrow_watched().clone();
         let membership = metrics.membership_config.membership();
         let leads = metrics.state == ServerState::Leader;
         let members = membership.nodes().map(|(id, node)| MemberStatus {

@@ -10,6 +10,7 @@ use super::Inner;
 use super::ticker::Ticker;
 use crate::config::OnFatal;
 use crate::error::FatalError;
+use openraft::rt::WatchReceiver;
 use parking_lot::Mutex;
 use siltstone_core::{FailureLogLimiter, Incarnation, with_causes};
 use siltstone_format::command::CommandBody;
@@ -93,7 +94,7 @@ impl Supervisor {
             inner.fatal.report(&FatalError::Raft { reason });
             return;
         }
-        let leader = inner.raft.metrics().borrow().current_leader;
+        let leader = inner.raft.metrics().borrow_watched().current_leader;
         if leader.is_some() && leader != self.leader {
             inner.metrics.count_leader_change();
             self.leader = leader;

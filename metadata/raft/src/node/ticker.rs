@@ -1,6 +1,7 @@
 //! Wakes a member's background task at intervals, for as long as the member exists.
 
 use super::Inner;
+use openraft::rt::WatchReceiver;
 use siltstone_core::Incarnation;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
@@ -41,6 +42,6 @@ impl Ticker {
 
 /// Whether a member leads an initialized group that has no other member, not even a learner.
 fn leads_alone(inner: &Inner) -> bool {
-    let is_alone = inner.raft.metrics().borrow().membership_config.nodes().count() == 1;
+    let is_alone = inner.raft.metrics().borrow_watched().membership_config.nodes().count() == 1;
     is_alone && inner.is_leader() && inner.manifests.borrow().incarnation != Incarnation(0)
 }

@@ -12,13 +12,14 @@ use crate::membership::write_identity;
 use crate::network::Peer;
 use crate::storage::{LOG_DIR, MemberIdentity, SNAPSHOT_DIR, encode_log_id, encode_vote, write_first};
 use crate::types::{LogId, Membership, SnapshotBytes, SnapshotMeta};
-use openraft::{BasicNode, CommittedLeaderId, Vote};
+use openraft::vote::leader_id_adv::LeaderId;
+use openraft::{BasicNode, Vote};
 use siltstone_core::ErrorKind;
 use siltstone_disk::Disk;
 use siltstone_format::{envelope::EnvelopeError, snapshot::SnapshotError};
 use siltstone_machine::Machine;
 use siltstone_wal::{CompletionCallback, Slot, Wal, WalConfig, WalError, WalParts};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, mpsc};
@@ -115,12 +116,8 @@ impl DirectoryBuilder {
     pub fn fill(&self, member: &FirstMember, machine: &Machine) -> Result<(), DirectoryError> {
         let Self { disk, dir, .. } = self;
         let last =
-            LogId::new(CommittedLeaderId::new(member.term, member.node_id), machine.manifest().version.0);
-        let meta = SnapshotMeta {
-            last_log_id: Some(last),
-            last_membership: membership(member, last),
-            snapshot_id: format!("first-{}", last.index),
-        };
+            LogId::new(LeaderId { term: member.term, node_id: member.node_id }, machine.manifest().version.0);
+        let meta = SnapshotMeta { last_log_id: Some(last), last_membership: membership(member, last) };
         // Older binaries cannot read a state with earlier incarnations, so they must not join.
         let command_version = machine.manifest().storage_version().command_version();
         let content = SnapshotBytes {
@@ -145,7 +142,7 @@ impl DirectoryBuilder {
 fn membership(member: &FirstMember, at: LogId) -> Membership {
     let peer = Peer { id: member.node_id, address: member.address.clone(), directory: member.directory };
     let nodes = BTreeMap::from([(member.node_id, BasicNode { addr: peer.to_text() })]);
-    Membership::new(Some(at), openraft::Membership::new(vec![BTreeSet::from([member.node_id])], nodes))
+    Membership::new(Some(at), nodes.into())
 }
 
 /// Creates a log, applies `change`, and waits until it is durable. Uses no writer thread, since there is

@@ -3,9 +3,10 @@
 //!
 //! These are our own types instead of openraft's, so that a library upgrade cannot change the on-disk format.
 
-use crate::types::{LogId, Membership, Proposal, RaftTypes, SnapshotBytes, SnapshotMeta};
+use crate::types::{Entry, LogId, Membership, Proposal, SnapshotBytes, SnapshotMeta, Vote};
 use bytes::Bytes;
-use openraft::{BasicNode, CommittedLeaderId, Entry, EntryPayload, Vote};
+use openraft::vote::leader_id_adv::LeaderId;
+use openraft::{BasicNode, EntryPayload};
 use serde::{Deserialize, Serialize};
 use siltstone_format::command::Command;
 use siltstone_format::envelope::{EnvelopeError, EnvelopeKind};
@@ -69,6 +70,7 @@ struct StoredSnapshotV1 {
     last_log_id: Option<StoredLogId>,
     membership_log_id: Option<StoredLogId>,
     members: StoredMembers,
+    /// Unused.
     snapshot_id: String,
 }
 
@@ -112,7 +114,7 @@ struct MemberIdentityV1 {
     node_id: u64,
 }
 
-pub(crate) fn encode_entry(entry: &Entry<RaftTypes>) -> Result<Bytes, EnvelopeError> {
+pub(crate) fn encode_entry(entry: &Entry) -> Result<Bytes, EnvelopeError> {
     let (payload, command): (_, &[u8]) = match &entry.payload {
         EntryPayload::Blank => (StoredPayload::Blank, &[]),
         EntryPayload::Normal(proposal) => match proposal.entry_at(entry.log_id) {
@@ -132,7 +134,7 @@ pub(crate) fn encode_entry(entry: &Entry<RaftTypes>) -> Result<Bytes, EnvelopeEr
     Ok(bytes)
 }
 
-pub(crate) fn decode_entry(bytes: &Bytes) -> Result<Entry<RaftTypes>, EnvelopeError> {
+pub(crate) fn decode_entry(bytes: &Bytes) -> Result<Entry, EnvelopeError> {
     let (stored, rest): (StoredEntry, _) = ENTRY.decode_prefix(bytes)?;
     let payload = match stored.payload {
         StoredPayload::Command => {
@@ -155,37 +157,25 @@ pub(crate) fn decode_entry_log_id(bytes: &[u8]) -> Result<LogId, EnvelopeError> 
     Ok(stored.log_id.into())
 }
 
-/// The parts of an entry that can be read without decoding its command.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) enum EntryHead {
-    Blank,
-    /// A command of this version.
-    Command(u16),
-    Membership(Membership),
-}
-
-/// Decodes an entry without its command, so it also works for command versions that this binary does not
-/// support.
-pub(crate) fn decode_entry_head(bytes: &[u8]) -> Result<EntryHead, EnvelopeError> {
+/// Returns the version of an entry's command, if it has one. The command is not decoded, so this also works
+/// for versions that this binary does not support.
+pub(crate) fn decode_entry_version(bytes: &[u8]) -> Result<Option<u16>, EnvelopeError> {
     let (stored, rest): (StoredEntry, _) = ENTRY.decode_prefix(bytes)?;
-    Ok(match stored.payload {
-        StoredPayload::Blank => EntryHead::Blank,
+    match stored.payload {
+        StoredPayload::Blank | StoredPayload::Membership(_) => Ok(None),
         StoredPayload::Command => {
-            EntryHead::Command(Command::version_of(rest).ok_or(EnvelopeError::Magic { what: "command" })?)
+            Command::version_of(rest).map(Some).ok_or(EnvelopeError::Magic { what: "command" })
         }
-        StoredPayload::Membership(members) => {
-            EntryHead::Membership(Membership::new(Some(stored.log_id.into()), members.into()))
-        }
-    })
+    }
 }
 
-pub(crate) fn encode_vote(vote: &Vote<u64>) -> Result<Bytes, EnvelopeError> {
+pub(crate) fn encode_vote(vote: &Vote) -> Result<Bytes, EnvelopeError> {
     let stored =
         StoredVote { term: vote.leader_id.term, node: vote.leader_id.node_id, committed: vote.committed };
     Ok(VOTE.encode(&stored)?.into())
 }
 
-pub(crate) fn decode_vote(bytes: &[u8]) -> Result<Vote<u64>, EnvelopeError> {
+pub(crate) fn decode_vote(bytes: &[u8]) -> Result<Vote, EnvelopeError> {
     let stored: StoredVote = VOTE.decode(bytes)?;
     let vote = if stored.committed { Vote::new_committed } else { Vote::new };
     Ok(vote(stored.term, stored.node))
@@ -211,7 +201,7 @@ pub(crate) fn encode_snapshot_file(
         last_log_id: meta.last_log_id.map(Into::into),
         membership_log_id: meta.last_membership.log_id().map(Into::into),
         members: StoredMembers::of(meta.last_membership.membership()),
-        snapshot_id: meta.snapshot_id.clone(),
+        snapshot_id: "id".to_owned(),
     };
     let SnapshotBytes { machine, command_version, removed } = content;
     let mut bytes = match (*command_version, removed.is_empty()) {
@@ -240,7 +230,6 @@ pub(crate) fn decode_snapshot_file(bytes: &Bytes) -> Result<(SnapshotMeta, Snaps
     let meta = SnapshotMeta {
         last_log_id: known.last_log_id.map(Into::into),
         last_membership: Membership::new(known.membership_log_id.map(Into::into), known.members.into()),
-        snapshot_id: known.snapshot_id,
     };
     Ok((
         meta,
@@ -280,7 +269,7 @@ impl From<LogId> for StoredLogId {
 
 impl From<StoredLogId> for LogId {
     fn from(stored: StoredLogId) -> Self {
-        Self::new(CommittedLeaderId::new(stored.term, stored.leader), stored.index)
+        Self::new(LeaderId { term: stored.term, node_id: stored.leader }, stored.index)
     }
 }
 
@@ -295,9 +284,10 @@ impl StoredMembers {
 
 impl From<StoredMembers> for openraft::Membership<u64, BasicNode> {
     fn from(stored: StoredMembers) -> Self {
-        let nodes: BTreeMap<u64, BasicNode> =
-            stored.nodes.into_iter().map(|(id, addr)| (id, BasicNode { addr })).collect();
-        Self::new(stored.configs, nodes)
+        let mut nodes: BTreeMap<u64, BasicNode> =
+            stored.configs.iter().flatten().map(|id| (*id, BasicNode::default())).collect();
+        nodes.extend(stored.nodes.into_iter().map(|(id, addr)| (id, BasicNode { addr })));
+        Self::new(stored.configs, nodes).expect("every voter has a node")
     }
 }
 

@@ -3,16 +3,16 @@ use siltstone_core::Incarnation;
 use siltstone_format::command::{Command, CommandBody};
 
 fn log_id(index: u64) -> LogId {
-    LogId::new(CommittedLeaderId::new(3, 7), index)
+    LogId::new(LeaderId { term: 3, node_id: 7 }, index)
 }
 
 fn membership() -> openraft::Membership<u64, BasicNode> {
     let nodes: BTreeMap<u64, BasicNode> =
         [(1, "a:1"), (2, "b:2"), (9, "")].map(|(id, addr)| (id, BasicNode { addr: addr.to_owned() })).into();
-    openraft::Membership::new(vec![[1, 2].into(), [2, 9].into()], nodes)
+    openraft::Membership::new(vec![[1, 2].into(), [2, 9].into()], nodes).unwrap()
 }
 
-fn entries() -> Vec<Entry<RaftTypes>> {
+fn entries() -> Vec<Entry> {
     let command = Command {
         proposed_at_ms: 1_700_000_000_000,
         body: CommandBody::FoundGroup { incarnation: Incarnation(77) },
@@ -45,7 +45,7 @@ fn an_entry_adds_no_more_than_its_overhead_to_a_command() {
     let Entry { payload: EntryPayload::Normal(proposal), .. } = entries().remove(1) else {
         panic!("a command")
     };
-    let longest = LogId::new(CommittedLeaderId::new(u64::MAX, u64::MAX), u64::MAX);
+    let longest = LogId::new(LeaderId { term: u64::MAX, node_id: u64::MAX }, u64::MAX);
     let entry = Entry { log_id: longest, payload: EntryPayload::Normal(proposal.clone()) };
     assert!(encode_entry(&entry).unwrap().len() <= proposal.encoded().len() + ENTRY_OVERHEAD_BYTES);
 }
@@ -66,7 +66,6 @@ fn meta() -> SnapshotMeta {
     SnapshotMeta {
         last_log_id: Some(log_id(9)),
         last_membership: Membership::new(Some(log_id(2)), membership()),
-        snapshot_id: "id".to_owned(),
     }
 }
 
@@ -140,19 +139,16 @@ fn snapshot_file_encoding_is_stable_for_every_version() {
 #[test]
 fn entry_header_reveals_version_of_unreadable_command() {
     let [blank, command, members] = &entries()[..] else { panic!("three entries") };
-    assert_eq!(decode_entry_head(&encode_entry(blank).unwrap()), Ok(EntryHead::Blank));
-    assert_eq!(
-        decode_entry_head(&encode_entry(members).unwrap()),
-        Ok(EntryHead::Membership(Membership::new(Some(log_id(6)), membership())))
-    );
+    assert_eq!(decode_entry_version(&encode_entry(blank).unwrap()), Ok(None));
+    assert_eq!(decode_entry_version(&encode_entry(members).unwrap()), Ok(None));
     let mut bytes = encode_entry(command).unwrap().to_vec();
-    assert_eq!(decode_entry_head(&bytes), Ok(EntryHead::Command(1)));
+    assert_eq!(decode_entry_version(&bytes), Ok(Some(1)));
     let at = bytes.windows(4).position(|window| window == b"SLcm").unwrap();
     bytes[at + 4] = 9;
-    assert_eq!(decode_entry_head(&bytes), Ok(EntryHead::Command(9)));
+    assert_eq!(decode_entry_version(&bytes), Ok(Some(9)));
     assert!(decode_entry(&bytes.clone().into()).is_err());
     bytes[at] = 0;
-    assert!(decode_entry_head(&bytes).is_err());
+    assert!(decode_entry_version(&bytes).is_err());
 }
 
 #[test]

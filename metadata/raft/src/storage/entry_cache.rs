@@ -3,8 +3,7 @@
 //!
 //! Cache misses are read from the log itself.
 
-use crate::types::RaftTypes;
-use openraft::Entry;
+use crate::types::Entry;
 use parking_lot::Mutex;
 use std::collections::VecDeque;
 
@@ -23,13 +22,13 @@ pub(crate) struct EntryCache(Mutex<Entries>);
 struct Entries {
     first: u64,
     /// Each entry with its encoded length.
-    entries: VecDeque<(Entry<RaftTypes>, usize)>,
+    entries: VecDeque<(Entry, usize)>,
     bytes: usize,
 }
 
 impl EntryCache {
     /// Adds entries that have been appended to the log and are readable there.
-    pub(crate) fn push(&self, appended: Vec<(Entry<RaftTypes>, usize)>) {
+    pub(crate) fn push(&self, appended: Vec<(Entry, usize)>) {
         let mut kept = self.0.lock();
         for (entry, bytes) in appended {
             if entry.log_id.index != kept.next() {
@@ -63,7 +62,7 @@ impl EntryCache {
 
     /// Returns the entries `start..end`, limited to `bytes_max` but at least one. Returns `None` if any entry
     /// of the range is not cached.
-    pub(crate) fn read(&self, start: u64, end: u64, bytes_max: usize) -> Option<Vec<Entry<RaftTypes>>> {
+    pub(crate) fn read(&self, start: u64, end: u64, bytes_max: usize) -> Option<Vec<Entry>> {
         let kept = self.0.lock();
         if start < kept.first || end > kept.next() || start >= end {
             return None;

@@ -1,11 +1,12 @@
 use super::*;
-use openraft::{CommittedLeaderId, EntryPayload, LogId};
+use openraft::vote::leader_id_adv::LeaderId;
+use openraft::{EntryPayload, LogId};
 
-fn entry(term: u64, index: u64) -> (Entry<RaftTypes>, usize) {
-    (Entry { log_id: LogId::new(CommittedLeaderId::new(term, 1), index), payload: EntryPayload::Blank }, 100)
+fn entry(term: u64, index: u64) -> (Entry, usize) {
+    (Entry { log_id: LogId::new(LeaderId { term, node_id: 1 }, index), payload: EntryPayload::Blank }, 100)
 }
 
-fn places(read: Option<Vec<Entry<RaftTypes>>>) -> Option<Vec<(u64, u64)>> {
+fn places(read: Option<Vec<Entry>>) -> Option<Vec<(u64, u64)>> {
     read.map(|entries| {
         entries.iter().map(|entry| (entry.log_id.leader_id.term, entry.log_id.index)).collect()
     })

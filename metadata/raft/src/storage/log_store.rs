@@ -1,80 +1,47 @@
 //! openraft's log storage on the write-ahead log.
 //!
 //! Votes and truncations return once they are durable (WA-1). An append returns once its entries are
-//! readable. If this member is a quorum by itself, the append is reported complete when it is durable;
-//! otherwise immediately, because acknowledgements wait instead (`durable`). The commit index and purges are
-//! not waited for: Raft rediscovers the commit index after a restart, and purged entries that reappear after
-//! a crash are harmless.
+//! readable, and is reported complete when they are durable. The commit index and purges are not waited for:
+//! Raft rediscovers the commit index after a restart, and purged entries that reappear after a crash are
+//! harmless.
 
-use super::durable::{DurabilityTracker, LogFailed};
 use super::encoding::{
-    EntryHead, decode_entry, decode_entry_head, decode_entry_log_id, decode_log_id, decode_vote,
-    encode_entry, encode_log_id, encode_vote,
+    decode_entry, decode_entry_log_id, decode_entry_version, decode_log_id, decode_vote, encode_entry,
+    encode_log_id, encode_vote,
 };
 use super::entry_cache::EntryCache;
-use super::purge_gate::PurgeGate;
 use super::used_marker::UsedMarker;
 use crate::sabotage::{Sabotage, is_sabotaged};
-use crate::types::{LogId, Membership, RaftTypes, StorageError};
+use crate::types::{Entry, LogId, RaftTypes, Vote};
 use bytes::Bytes;
-use openraft::storage::{LogFlushed, LogState, RaftLogStorage};
-use openraft::{AnyError, Entry, EntryPayload, OptionalSend, RaftLogReader, StorageIOError, Vote};
+use openraft::storage::{IOFlushed, LogState, RaftLogStorage};
+use openraft::{OptionalSend, RaftLogReader};
 use parking_lot::Mutex;
 use siltstone_wal::{CompletionCallback, Slot, Wal, WalError};
 use std::fmt::Debug;
 use std::io;
 use std::ops::{Bound, RangeBounds};
-use std::pin::pin;
 use std::sync::Arc;
-use std::time::Duration;
 use tokio::sync::{Notify, oneshot};
 
 /// The approximate size of one read for replication. It bounds the memory used for a follower that is far
 /// behind.
 pub(crate) const READ_BYTES_MAX: usize = 4 << 20;
 
-/// An error waiting for entries to become durable.
-#[derive(Debug, thiserror::Error)]
-pub(crate) enum DurableError {
-    /// The log has failed.
-    #[error("the log has failed")]
-    Failed,
-    /// The log could not be read.
-    #[error("failed to read the log")]
-    Read(#[from] Box<StorageError>),
-}
-
 /// The Raft log. Clones share it.
 #[derive(Clone)]
 pub(crate) struct LogStore {
-    node_id: u64,
     wal: Arc<Wal>,
-    durable: Arc<DurabilityTracker>,
     cache: Arc<EntryCache>,
     /// Notified when an append becomes durable, which frees space in the queue.
     room: Arc<Notify>,
-    /// The gate that purges wait for, or `None` if no snapshots are taken.
-    purge_gate: Option<Arc<PurgeGate>>,
     /// The marker that records that the log was used, or `None` if none is needed.
     used_marker: Option<Arc<UsedMarker>>,
 }
 
 impl LogStore {
-    pub(crate) fn new(node_id: u64, wal: Arc<Wal>, durable: Arc<DurabilityTracker>) -> Self {
-        Self {
-            node_id,
-            wal,
-            durable,
-            cache: Arc::default(),
-            room: Arc::new(Notify::new()),
-            purge_gate: None,
-            used_marker: None,
-        }
-    }
-
-    /// Makes purges wait for the snapshot that covers the purged entries.
-    pub(crate) fn purging_after(self, gate: Arc<PurgeGate>) -> Self {
-        Self { purge_gate: Some(gate), ..self }
+    pub(crate) fn new(wal: Arc<Wal>) -> Self {
+        Self { wal, cache: Arc::default(), room: Arc::new(Notify::new()), used_marker: None }
     }
 
     /// Writes the marker after the first vote, before that vote is reported.
@@ -82,78 +49,36 @@ impl LogStore {
         Self { used_marker: Some(marker), ..self }
     }
 
-    /// Scans the log at startup to record its memberships. Returns the index and version of the first command
-    /// whose version exceeds `version_max`.
-    #[allow(clippy::result_large_err, reason = "the error type is openraft's")]
-    pub(crate) fn scan(&self, version_max: u16) -> Result<Option<(u64, u16)>, StorageError> {
-        let mut newer = None;
-        for (index, payload) in self.wal.read(0, u64::MAX, usize::MAX).map_err(read_error)? {
-            match decode_entry_head(&payload).map_err(read_error)? {
-                EntryHead::Membership(membership) => self.durable.note_membership(&membership),
-                EntryHead::Command(version) if version > version_max => {
-                    newer = newer.or(Some((index, version)))
-                }
-                EntryHead::Command(_) | EntryHead::Blank => {}
+    /// Returns the index and version of the first command whose version exceeds `version_max`.
+    pub(crate) fn find_newer(&self, version_max: u16) -> io::Result<Option<(u64, u16)>> {
+        for (index, payload) in self.wal.read(0, u64::MAX, usize::MAX).map_err(io::Error::other)? {
+            let version = decode_entry_version(&payload).map_err(io::Error::other)?;
+            if let Some(version) = version.filter(|version| *version > version_max) {
+                return Ok(Some((index, version)));
             }
         }
-        Ok(newer)
+        Ok(None)
     }
 
-    /// Returns the tracker of durable entries.
-    pub(crate) fn durable(&self) -> &DurabilityTracker {
-        &self.durable
-    }
-
-    /// Returns the last saved vote exactly as stored, including its committed flag.
-    #[allow(clippy::result_large_err, reason = "the error type is openraft's")]
-    pub(crate) fn vote(&self) -> Result<Option<Vote<u64>>, StorageError> {
-        let vote = self.wal.get(Slot::Vote).map(|vote| decode_vote(&vote)).transpose();
-        vote.map_err(|error| StorageIOError::read_vote(AnyError::new(&error)).into())
+    /// Returns the last saved vote.
+    pub(crate) fn vote(&self) -> io::Result<Option<Vote>> {
+        self.wal.get(Slot::Vote).map(|vote| decode_vote(&vote)).transpose().map_err(io::Error::other)
     }
 
     /// Returns the last log id.
-    #[allow(clippy::result_large_err, reason = "the error type is openraft's")]
-    pub(crate) fn last_log_id(&self) -> Result<Option<LogId>, StorageError> {
+    pub(crate) fn last_log_id(&self) -> io::Result<Option<LogId>> {
         let next = self.wal.span().next;
-        let last = self.wal.read(next.saturating_sub(1), next, usize::MAX).map_err(read_error)?;
-        let last =
-            last.first().map(|(_, payload)| decode_entry_log_id(payload)).transpose().map_err(read_error)?;
+        let last = self.wal.read(next.saturating_sub(1), next, usize::MAX).map_err(io::Error::other)?;
+        let last = last
+            .first()
+            .map(|(_, payload)| decode_entry_log_id(payload))
+            .transpose()
+            .map_err(io::Error::other)?;
         Ok(last.or(self.last_purged_log_id()?))
     }
 
-    /// Waits until the entries up to `last` are durable, and returns the last durable entry. After the
-    /// timeout `timeout`, a durable prefix past `before` is enough. Without this, replication would never
-    /// progress while entries keep arriving and a sync outlasts Raft's RPC timeout, because each retry would
-    /// include more entries.
-    pub(crate) async fn until_durable_part(
-        &self,
-        before: Option<LogId>,
-        last: LogId,
-        timeout: Duration,
-    ) -> Result<LogId, DurableError> {
-        let mut whole = pin!(self.durable.wait(last.index));
-        if let Ok(outcome) = tokio::time::timeout(timeout, &mut whole).await {
-            return outcome.map(|()| last).map_err(|LogFailed| DurableError::Failed);
-        }
-        if let Some(end) = self.durable.oldest_in_flight().and_then(|next| next.checked_sub(1))
-            && before.is_none_or(|before| end > before.index)
-            && end < last.index
-            && let Some(part) = self.log_id_at(end).map_err(Box::new)?
-        {
-            return Ok(part);
-        }
-        whole.await.map(|()| last).map_err(|LogFailed| DurableError::Failed)
-    }
-
-    #[allow(clippy::result_large_err, reason = "the error type is openraft's")]
-    fn log_id_at(&self, index: u64) -> Result<Option<LogId>, StorageError> {
-        let read = self.wal.read(index, index + 1, usize::MAX).map_err(read_error)?;
-        read.first().map(|(_, payload)| decode_entry_log_id(payload)).transpose().map_err(read_error)
-    }
-
-    #[allow(clippy::result_large_err, reason = "the error type is openraft's")]
-    fn last_purged_log_id(&self) -> Result<Option<LogId>, StorageError> {
-        self.wal.purged().map(|(_, note)| decode_log_id(&note)).transpose().map_err(read_error)
+    fn last_purged_log_id(&self) -> io::Result<Option<LogId>> {
+        self.wal.purged().map(|(_, note)| decode_log_id(&note)).transpose().map_err(io::Error::other)
     }
 
     async fn until_durable<F>(&self, change: F) -> Result<(), WalError>
@@ -172,18 +97,16 @@ impl LogStore {
         &self,
         first_index: u64,
         payloads: Vec<Bytes>,
-        entries: Vec<(Entry<RaftTypes>, usize)>,
-        callback: LogFlushed<RaftTypes>,
+        entries: Vec<(Entry, usize)>,
+        callback: IOFlushed<RaftTypes>,
     ) -> Result<(), WalError> {
         let callback = Arc::new(Mutex::new(Some(callback)));
-        let sequence = self.durable.begin(first_index);
         loop {
             let room = self.room.notified();
-            let (callback, durable, waker) = (callback.clone(), self.durable.clone(), self.room.clone());
+            let (callback, waker) = (callback.clone(), self.room.clone());
             let done = Box::new(move |outcome: Result<(), WalError>| {
-                durable.complete(sequence, outcome.is_ok());
                 if let Some(callback) = callback.lock().take() {
-                    callback.log_io_completed(outcome.map_err(io::Error::other));
+                    callback.io_completed(outcome.map_err(io::Error::other));
                 }
                 waker.notify_waiters();
             });
@@ -196,28 +119,27 @@ impl LogStore {
             }
         }
         self.cache.push(entries);
-        let counts_early = self.durable.needs_others() || is_sabotaged(Sabotage::CountEarly);
-        let early = counts_early.then(|| callback.lock().take()).flatten();
-        if let Some(callback) = early {
-            callback.log_io_completed(Ok(()));
+        if is_sabotaged(Sabotage::AckBeforeDurable)
+            && let Some(callback) = callback.lock().take()
+        {
+            callback.io_completed(Ok(()));
         }
         Ok(())
     }
 
-    #[allow(clippy::result_large_err, reason = "the error type is openraft's")]
-    fn read(&self, start: u64, end: u64, bytes_max: usize) -> Result<Vec<Entry<RaftTypes>>, StorageError> {
+    fn read(&self, start: u64, end: u64, bytes_max: usize) -> io::Result<Vec<Entry>> {
         if self.wal.failure().is_none()
             && let Some(entries) = self.cache.read(start, end.min(self.wal.span().next), bytes_max)
         {
             return Ok(entries);
         }
-        let entries = self.wal.read(start, end, bytes_max).map_err(read_error)?;
-        entries.iter().map(|(_, payload)| decode_entry(payload).map_err(read_error)).collect()
+        let entries = self.wal.read(start, end, bytes_max).map_err(io::Error::other)?;
+        entries.iter().map(|(_, payload)| decode_entry(payload).map_err(io::Error::other)).collect()
     }
 }
 
 impl RaftLogReader<RaftTypes> for LogStore {
-    async fn try_get_log_entries<R>(&mut self, range: R) -> Result<Vec<Entry<RaftTypes>>, StorageError>
+    async fn try_get_log_entries<R>(&mut self, range: R) -> io::Result<Vec<Entry>>
     where
         R: RangeBounds<u64> + Clone + Debug + OptionalSend,
     {
@@ -234,26 +156,19 @@ impl RaftLogReader<RaftTypes> for LogStore {
         self.read(start, end, usize::MAX)
     }
 
-    async fn limited_get_log_entries(
-        &mut self,
-        start: u64,
-        end: u64,
-    ) -> Result<Vec<Entry<RaftTypes>>, StorageError> {
-        // Entries that do not begin at `start` would be sent as if they did. openraft treats an empty result
-        // as a heartbeat.
-        let entries = self.read(start, end, READ_BYTES_MAX)?;
-        Ok(if entries.first().is_some_and(|entry| entry.log_id.index == start) {
-            entries
-        } else {
-            Vec::new()
-        })
+    async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> io::Result<Vec<Entry>> {
+        self.read(start, end, READ_BYTES_MAX)
+    }
+
+    async fn read_vote(&mut self) -> io::Result<Option<Vote>> {
+        self.vote()
     }
 }
 
 impl RaftLogStorage<RaftTypes> for LogStore {
     type LogReader = Self;
 
-    async fn get_log_state(&mut self) -> Result<LogState<RaftTypes>, StorageError> {
+    async fn get_log_state(&mut self) -> io::Result<LogState<RaftTypes>> {
         Ok(LogState { last_purged_log_id: self.last_purged_log_id()?, last_log_id: self.last_log_id()? })
     }
 
@@ -261,51 +176,34 @@ impl RaftLogStorage<RaftTypes> for LogStore {
         self.clone()
     }
 
-    async fn save_vote(&mut self, vote: &Vote<u64>) -> Result<(), StorageError> {
-        let vote = encode_vote(vote).map_err(|error| StorageIOError::write_vote(AnyError::new(&error)))?;
+    async fn save_vote(&mut self, vote: &Vote) -> io::Result<()> {
+        let vote = encode_vote(vote).map_err(io::Error::other)?;
         if is_sabotaged(Sabotage::ForgetVote) {
-            return self.wal.set(Slot::Vote, vote, Some(Box::new(|_| {}))).map_err(write_error);
+            return self.wal.set(Slot::Vote, vote, Some(Box::new(|_| {}))).map_err(io::Error::other);
         }
         let saved = self.until_durable(|wal, done| wal.set(Slot::Vote, vote, Some(done))).await;
-        saved.map_err(|error| StorageIOError::write_vote(AnyError::new(&error)))?;
+        saved.map_err(io::Error::other)?;
         let Some(marker) = &self.used_marker else { return Ok(()) };
-        marker.mark().await.map_err(|error| StorageIOError::write_vote(AnyError::new(&error)).into())
+        marker.mark().await.map_err(io::Error::other)
     }
 
-    /// LD-1: a leader must not resume leadership in the same term after a restart. Followers may hold entries
-    /// of that term that it has lost, and it would reuse their indexes. So its own vote is read back as a
-    /// candidate's.
-    async fn read_vote(&mut self) -> Result<Option<Vote<u64>>, StorageError> {
-        let vote = self.vote()?;
-        if is_sabotaged(Sabotage::ResumeLeadership) {
-            return Ok(vote);
-        }
-        Ok(vote.map(|vote| {
-            if vote.leader_id.node_id == self.node_id {
-                Vote::new(vote.leader_id.term, self.node_id)
-            } else {
-                vote
-            }
-        }))
-    }
-
-    async fn save_committed(&mut self, committed: Option<LogId>) -> Result<(), StorageError> {
+    async fn save_committed(&mut self, committed: Option<LogId>) -> io::Result<()> {
         let Some(committed) = committed else { return Ok(()) };
-        let committed = encode_log_id(committed).map_err(write_error)?;
-        self.wal.set(Slot::Committed, committed, None).map_err(write_error)
+        let committed = encode_log_id(committed).map_err(io::Error::other)?;
+        self.wal.set(Slot::Committed, committed, None).map_err(io::Error::other)
     }
 
-    async fn read_committed(&mut self) -> Result<Option<LogId>, StorageError> {
+    async fn read_committed(&mut self) -> io::Result<Option<LogId>> {
         self.wal
             .get(Slot::Committed)
             .map(|committed| decode_log_id(&committed))
             .transpose()
-            .map_err(read_error)
+            .map_err(io::Error::other)
     }
 
-    async fn append<I>(&mut self, entries: I, callback: LogFlushed<RaftTypes>) -> Result<(), StorageError>
+    async fn append<I>(&mut self, entries: I, callback: IOFlushed<RaftTypes>) -> io::Result<()>
     where
-        I: IntoIterator<Item = Entry<RaftTypes>> + OptionalSend,
+        I: IntoIterator<Item = Entry> + OptionalSend,
         I::IntoIter: OptionalSend,
     {
         let mut first_index = None;
@@ -314,50 +212,27 @@ impl RaftLogStorage<RaftTypes> for LogStore {
         let purged = self.wal.purged().map(|(purged, _)| purged);
         for entry in entries.into_iter().filter(|entry| Some(entry.log_id.index) > purged) {
             first_index.get_or_insert(entry.log_id.index);
-            if let EntryPayload::Membership(membership) = &entry.payload {
-                self.durable.note_membership(&Membership::new(Some(entry.log_id), membership.clone()));
-            }
-            let payload = encode_entry(&entry).map_err(write_error)?;
+            let payload = encode_entry(&entry).map_err(io::Error::other)?;
             cached.push((entry, payload.len()));
             payloads.push(payload);
         }
         let Some(first_index) = first_index else {
-            callback.log_io_completed(Ok(()));
+            callback.io_completed(Ok(()));
             return Ok(());
         };
-        self.enqueue(first_index, payloads, cached, callback).await.map_err(write_error)
+        self.enqueue(first_index, payloads, cached, callback).await.map_err(io::Error::other)
     }
 
-    async fn truncate(&mut self, log_id: LogId) -> Result<(), StorageError> {
-        self.durable.truncate(log_id.index);
-        self.cache.truncate(log_id.index);
-        self.until_durable(|wal, done| wal.truncate_from(log_id.index, done)).await.map_err(write_error)
+    async fn truncate_after(&mut self, last: Option<LogId>) -> io::Result<()> {
+        let span = self.wal.span();
+        let from = last.map_or(0, |last| last.index + 1).clamp(span.first, span.next);
+        self.cache.truncate(from);
+        self.until_durable(|wal, done| wal.truncate_from(from, done)).await.map_err(io::Error::other)
     }
 
-    async fn purge(&mut self, log_id: LogId) -> Result<(), StorageError> {
-        if let Some(gate) = &self.purge_gate {
-            gate.passes(log_id.index).await.map_err(write_error)?;
-        }
-        let note = encode_log_id(log_id).map_err(write_error)?;
+    async fn purge(&mut self, log_id: LogId) -> io::Result<()> {
+        let note = encode_log_id(log_id).map_err(io::Error::other)?;
         self.cache.purge(log_id.index);
-        self.wal.purge_to(log_id.index, note, Some(Box::new(|_| {}))).map_err(write_error)
+        self.wal.purge_to(log_id.index, note, Some(Box::new(|_| {}))).map_err(io::Error::other)
     }
 }
-
-fn read_error<E>(error: E) -> StorageError
-where
-    E: std::error::Error + 'static,
-{
-    StorageIOError::read_logs(AnyError::new(&error)).into()
-}
-
-fn write_error<E>(error: E) -> StorageError
-where
-    E: std::error::Error + 'static,
-{
-    StorageIOError::write_logs(AnyError::new(&error)).into()
-}
-
-#[cfg(test)]
-#[path = "log_store_test.rs"]
-mod tests;

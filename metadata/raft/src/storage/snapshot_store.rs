@@ -1,12 +1,11 @@
 //! Snapshot files and the pointer to the newest.
 //!
 //! A snapshot is written under a temporary name, synced and renamed, and its directory is synced. Then the
-//! pointer is written to the log. Only then may Raft purge and older files be removed. So the pointer always
-//! refers to a complete file, and anything else is corruption.
+//! pointer is written to the log. Only then may Raft purge and older files be removed (WA-1). So the pointer
+//! always refers to a complete file, and anything else is corruption.
 
 use super::directory::{LOG_DIR, SNAPSHOT_DIR, read_file};
 use super::encoding::{SnapshotPointer, decode_snapshot_file, encode_snapshot_file};
-use super::purge_gate::PurgeGate;
 use crate::blocking::BlockingMode;
 use crate::error::StartError;
 use crate::types::{SnapshotBytes, SnapshotMeta};
@@ -34,14 +33,13 @@ pub(crate) struct SnapshotStore {
     current: Arc<parking_lot::Mutex<Option<(SnapshotMeta, PathBuf)>>>,
     /// Serializes writes, because a build and an install can overlap. Readers do not take it.
     writing: Arc<Mutex<()>>,
-    purge_gate: Arc<PurgeGate>,
 }
 
 /// The snapshot directory. All methods perform blocking I/O.
 struct SnapshotFiles {
     disk: Arc<dyn Disk>,
     dir: PathBuf,
-    /// Makes this process's snapshot ids unique.
+    /// Makes this process's file names unique.
     counter: AtomicU64,
 }
 
@@ -58,34 +56,12 @@ impl SnapshotStore {
         create_dir_durable(disk.as_ref(), &dir)
             .map_err(|error| StartError::io("create snapshot directory", &dir, error))?;
         let files = Arc::new(SnapshotFiles { disk, dir: dir.clone(), counter: AtomicU64::new(0) });
-        let store = |current: Option<(SnapshotMeta, PathBuf)>| {
-            let last = current.as_ref().and_then(|(meta, _)| meta.last_log_id);
-            let purge_gate = Arc::new(PurgeGate::new(last.map(|log_id| log_id.index)));
-            Self {
-                files: files.clone(),
-                wal: wal.clone(),
-                blocking,
-                current: Arc::new(parking_lot::Mutex::new(current)),
-                writing: Arc::default(),
-                purge_gate,
-            }
-        };
         let purged = wal.purged().map(|(purged, _)| purged);
         let newest = read_newest(files.disk.as_ref(), &dir, wal.get(Slot::Snapshot), purged, version_max)?;
         files.remove_others(newest.as_ref().map(|(file, _)| file.as_str()))?;
         let current = newest.as_ref().map(|(file, newest)| (newest.meta.clone(), dir.join(file)));
-        Ok((store(current), newest.map(|(_, newest)| newest)))
-    }
-
-    /// Returns the gate that delays purges until a snapshot covers them.
-    pub(crate) const fn purge_gate(&self) -> &Arc<PurgeGate> {
-        &self.purge_gate
-    }
-
-    /// Returns a snapshot id that is unique for this member.
-    pub(crate) fn next_id(&self, last_index: Option<u64>, term: u64) -> String {
-        let last = last_index.map_or_else(|| "none".to_owned(), |index| format!("{index:016x}"));
-        format!("{last}-{term:x}-{}", self.files.counter.fetch_add(1, Ordering::Relaxed))
+        let store = Self { files, wal, blocking, current: Arc::new(current.into()), writing: Arc::default() };
+        Ok((store, newest.map(|(_, newest)| newest)))
     }
 
     /// Saves a snapshot durably, unless a newer one exists.
@@ -101,7 +77,6 @@ impl SnapshotStore {
         // The receiver is only dropped when this member is shutting down.
         let done = Box::new(move |outcome| drop(sender.send(outcome)));
         self.wal.set(Slot::Snapshot, pointer, Some(done)).map_err(io::Error::other)?;
-        self.purge_gate.open_to(meta.last_log_id.map(|log_id| log_id.index));
         durable.await.map_err(io::Error::other)?.map_err(io::Error::other)?;
         let replaced = self.current.lock().replace((meta.clone(), path));
         if let Some((_, replaced)) = replaced {
@@ -201,7 +176,6 @@ impl SnapshotFiles {
     /// Durably writes a snapshot to a new file.
     fn write(&self, meta: &SnapshotMeta, content: &SnapshotBytes) -> io::Result<(PathBuf, SnapshotPointer)> {
         let bytes = encode_snapshot_file(meta, content).map_err(io::Error::other)?;
-        // The snapshot id may come from another member, so generate the file name locally.
         let name = self.unused_name(meta)?;
         let (temporary, path) =
             (self.dir.join(format!("{name}{TEMPORARY_SUFFIX}")), self.dir.join(format!("{name}{SUFFIX}")));

@@ -1,17 +1,16 @@
 //! Adapts the pure state machine to openraft.
 //!
-//! The state is held in memory, and is rebuilt from the newest snapshot and the log after a restart.
+//! The state is held in memory, and is rebuilt from the newest snapshot and the log after a restart. It
+//! depends only on the committed entries, so it is the same on every member (CP-1).
 
-use super::durable::DurabilityTracker;
 use super::snapshot_store::{LoadedSnapshot, SnapshotStore};
 use crate::blocking::BlockingMode;
 use crate::feed::{Delta, Feed, FeedBounds, FeedWriter};
-use crate::types::{Applied, LogId, Membership, RaftTypes, SnapshotBytes, SnapshotMeta, StorageError};
+use crate::types::{Applied, Entry, LogId, Membership, RaftTypes, Snapshot, SnapshotBytes, SnapshotMeta};
 use bytes::Bytes;
-use openraft::storage::RaftStateMachine;
-use openraft::{
-    AnyError, BasicNode, Entry, EntryPayload, OptionalSend, RaftSnapshotBuilder, Snapshot, StorageIOError,
-};
+use futures::{Stream, TryStreamExt};
+use openraft::storage::{EntryResponder, RaftStateMachine};
+use openraft::{EntryPayload, OptionalSend, RaftSnapshotBuilder};
 use siltstone_core::CommitIndex;
 use siltstone_format::manifest::Manifest;
 use siltstone_machine::Machine;
@@ -21,10 +20,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU16, Ordering};
 use tokio::sync::watch;
 
-pub(crate) struct StateMachine {
+/// The replicated state, as openraft drives it.
+pub struct StateMachine {
     state: State,
     snapshots: SnapshotStore,
-    durable: Arc<DurabilityTracker>,
     blocking: BlockingMode,
     manifests: watch::Sender<Manifest>,
     removed: watch::Sender<Arc<BTreeSet<u64>>>,
@@ -46,7 +45,7 @@ struct State {
 }
 
 /// A point-in-time copy of the state, to be written as a snapshot.
-pub(crate) struct SnapshotBuilder {
+pub struct SnapshotBuilder {
     state: State,
     snapshots: SnapshotStore,
     blocking: BlockingMode,
@@ -56,17 +55,15 @@ impl StateMachine {
     pub(crate) fn new(
         snapshots: SnapshotStore,
         newest: Option<LoadedSnapshot>,
-        durable: Arc<DurabilityTracker>,
         blocking: BlockingMode,
         feed: FeedBounds,
     ) -> Self {
         let state = newest.map_or_else(State::default, State::restored);
-        durable.note_membership(&state.membership);
         let manifests = watch::Sender::new(state.machine.manifest().clone());
         let feed = FeedWriter::new(state.machine.manifest().version, feed);
         let removed = watch::Sender::new(state.removed.clone());
         let command_version = Arc::new(AtomicU16::new(state.command_version));
-        Self { state, snapshots, durable, blocking, manifests, removed, feed, command_version }
+        Self { state, snapshots, blocking, manifests, removed, feed, command_version }
     }
 
     pub(crate) fn watch(&self) -> watch::Receiver<Manifest> {
@@ -85,20 +82,6 @@ impl StateMachine {
 
     pub(crate) fn feed(&self) -> Feed {
         self.feed.reader()
-    }
-
-    async fn install(&mut self, meta: &SnapshotMeta, snapshot: SnapshotBytes) -> io::Result<()> {
-        let SnapshotBytes { machine: bytes, command_version, removed } = snapshot.clone();
-        let machine = self.blocking.run(move || Machine::restore(&bytes).map_err(io::Error::other)).await??;
-        self.snapshots.keep(meta, snapshot).await?;
-        self.durable.note_membership(&meta.last_membership);
-        self.state =
-            State::restored(LoadedSnapshot { meta: meta.clone(), machine, command_version, removed });
-        self.command_version.store(command_version, Ordering::Release);
-        self.feed.reset(self.state.machine.manifest().version);
-        self.removed.send_replace(self.state.removed.clone());
-        self.manifests.send_replace(self.state.machine.manifest().clone());
-        Ok(())
     }
 }
 
@@ -124,7 +107,7 @@ impl State {
         self.membership = membership;
     }
 
-    fn apply(&mut self, entry: Entry<RaftTypes>) -> Applied {
+    fn apply(&mut self, entry: Entry) -> Applied {
         let index = CommitIndex(entry.log_id.index);
         self.last_applied = Some(entry.log_id);
         if let EntryPayload::Membership(membership) = &entry.payload {
@@ -148,7 +131,7 @@ impl State {
 
 /// Returns the delta that watchers receive for an entry. Index 0 has none, because the state machine starts
 /// there.
-fn delta(entry: &Entry<RaftTypes>) -> Option<Delta> {
+fn delta(entry: &Entry) -> Option<Delta> {
     let command = match &entry.payload {
         EntryPayload::Normal(proposal) => Some(proposal.encoded().clone()),
         EntryPayload::Blank | EntryPayload::Membership(_) => None,
@@ -157,23 +140,22 @@ fn delta(entry: &Entry<RaftTypes>) -> Option<Delta> {
 }
 
 impl RaftStateMachine<RaftTypes> for StateMachine {
+    type SnapshotData = SnapshotBytes;
     type SnapshotBuilder = SnapshotBuilder;
 
-    async fn applied_state(
-        &mut self,
-    ) -> Result<(Option<LogId>, openraft::StoredMembership<u64, BasicNode>), StorageError> {
+    async fn applied_state(&mut self) -> io::Result<(Option<LogId>, Membership)> {
         Ok((self.state.last_applied, self.state.membership.clone()))
     }
 
-    async fn apply<I>(&mut self, entries: I) -> Result<Vec<Applied>, StorageError>
+    async fn apply<S>(&mut self, mut entries: S) -> io::Result<()>
     where
-        I: IntoIterator<Item = Entry<RaftTypes>> + OptionalSend,
-        I::IntoIter: OptionalSend,
+        S: Stream<Item = io::Result<EntryResponder<RaftTypes>>> + Unpin + OptionalSend,
     {
         let (mut replies, mut places) = (Vec::new(), Vec::new());
-        for entry in entries {
+        while let Some((entry, responder)) = entries.try_next().await? {
             places.extend(delta(&entry));
-            replies.push(self.state.apply(entry));
+            let reply = self.state.apply(entry);
+            replies.extend(responder.map(|responder| (responder, reply)));
         }
         self.feed.push(places);
         self.removed.send_if_modified(|removed| {
@@ -184,7 +166,10 @@ impl RaftStateMachine<RaftTypes> for StateMachine {
         self.command_version.store(self.state.command_version, Ordering::Release);
         // Publish before replying, so that a caller with a reply sees a manifest that includes its command.
         self.manifests.send_replace(self.state.machine.manifest().clone());
-        Ok(replies)
+        for (responder, reply) in replies {
+            responder.send(reply);
+        }
+        Ok(())
     }
 
     async fn get_snapshot_builder(&mut self) -> SnapshotBuilder {
@@ -195,55 +180,33 @@ impl RaftStateMachine<RaftTypes> for StateMachine {
         }
     }
 
-    async fn begin_receiving_snapshot(&mut self) -> Result<Box<SnapshotBytes>, StorageError> {
-        Ok(Box::default())
+    async fn install_snapshot(&mut self, meta: &SnapshotMeta, snapshot: SnapshotBytes) -> io::Result<()> {
+        let SnapshotBytes { machine: bytes, command_version, removed } = snapshot.clone();
+        let machine = self.blocking.run(move || Machine::restore(&bytes).map_err(io::Error::other)).await??;
+        self.snapshots.keep(meta, snapshot).await?;
+        self.state =
+            State::restored(LoadedSnapshot { meta: meta.clone(), machine, command_version, removed });
+        self.command_version.store(command_version, Ordering::Release);
+        self.feed.reset(self.state.machine.manifest().version);
+        self.removed.send_replace(self.state.removed.clone());
+        self.manifests.send_replace(self.state.machine.manifest().clone());
+        Ok(())
     }
 
-    async fn install_snapshot(
-        &mut self,
-        meta: &SnapshotMeta,
-        snapshot: Box<SnapshotBytes>,
-    ) -> Result<(), StorageError> {
-        let installed = self.install(meta, *snapshot).await;
-        if installed.is_err() {
-            self.snapshots.purge_gate().fail();
-        }
-        installed.map_err(|error| write_error(meta, &error))
-    }
-
-    async fn get_current_snapshot(&mut self) -> Result<Option<Snapshot<RaftTypes>>, StorageError> {
-        let current = self.snapshots.read_current().await;
-        let current = current.map_err(|error| StorageIOError::read_snapshot(None, AnyError::new(&error)))?;
-        Ok(current.map(|(meta, content)| Snapshot { meta, snapshot: Box::new(content) }))
+    async fn get_current_snapshot(&mut self) -> io::Result<Option<Snapshot>> {
+        Ok(self.snapshots.read_current().await?.map(|(meta, snapshot)| Snapshot { meta, snapshot }))
     }
 }
 
 impl RaftSnapshotBuilder<RaftTypes> for SnapshotBuilder {
-    async fn build_snapshot(&mut self) -> Result<Snapshot<RaftTypes>, StorageError> {
-        let (state, snapshots) = (self.state.clone(), self.snapshots.clone());
-        let (last, command_version) = (state.last_applied, state.command_version);
-        let meta = SnapshotMeta {
-            last_log_id: last,
-            last_membership: state.membership.clone(),
-            snapshot_id: snapshots
-                .next_id(last.map(|log_id| log_id.index), last.map_or(0, |log_id| log_id.leader_id.term)),
-        };
-        let removed = state.removed.clone();
-        let bytes = self
-            .blocking
-            .run(move || state.machine.snapshot().map(Bytes::from).map_err(io::Error::other))
-            .await
-            .flatten();
-        let content = SnapshotBytes {
-            machine: bytes.map_err(|error| write_error(&meta, &error))?,
-            command_version,
-            removed,
-        };
-        snapshots.keep(&meta, content.clone()).await.map_err(|error| write_error(&meta, &error))?;
-        Ok(Snapshot { meta, snapshot: Box::new(content) })
-    }
-}
+    type SnapshotData = SnapshotBytes;
 
-fn write_error(meta: &SnapshotMeta, error: &io::Error) -> StorageError {
-    StorageIOError::write_snapshot(Some(meta.signature()), AnyError::new(error)).into()
+    async fn build_snapshot(&mut self) -> io::Result<Snapshot> {
+        let State { machine, last_applied, membership, removed, command_version } = self.state.clone();
+        let meta = SnapshotMeta { last_log_id: last_applied, last_membership: membership };
+        let machine = self.blocking.run(move || machine.snapshot().map_err(io::Error::other)).await??;
+        let snapshot = SnapshotBytes { machine: Bytes::from(machine), command_version, removed };
+        self.snapshots.keep(&meta, snapshot.clone()).await?;
+        Ok(Snapshot { meta, snapshot })
+    }
 }

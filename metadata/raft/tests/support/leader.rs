@@ -1,27 +1,26 @@
 //! Leader requests for tests of a standalone follower.
 
 use openraft::raft::AppendEntriesRequest;
-use openraft::{
-    BasicNode, CommittedLeaderId, Entry, EntryPayload, LogId, Membership, SnapshotMeta, StoredMembership,
-    Vote,
-};
+use openraft::type_config::alias::LogIdOf;
+use openraft::vote::leader_id_adv::LeaderId;
+use openraft::{BasicNode, Entry, EntryPayload, LogId, Membership, SnapshotMeta, StoredMembership, Vote};
 use siltstone_core::{CommitIndex, Incarnation};
 use siltstone_format::command::{Command, CommandBody};
 use siltstone_raft::{Machine, NodeConfig};
 use siltstone_raft::{PeerRequest, Proposal, RaftTypes, SnapshotBytes, SnapshotRequest};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 pub const LEADER: u64 = 1;
 pub const FOLLOWER: u64 = 2;
 
-pub fn log_id(index: u64) -> LogId<u64> {
-    LogId::new(CommittedLeaderId::new(1, LEADER), index)
+pub fn log_id(index: u64) -> LogIdOf<RaftTypes> {
+    LogId::new(LeaderId { term: 1, node_id: LEADER }, index)
 }
 
 pub fn members() -> Membership<u64, BasicNode> {
     let nodes: BTreeMap<u64, BasicNode> =
         [1, 2, 3].map(|id| (id, BasicNode { addr: format!("member-{id}") })).into();
-    Membership::new(vec![BTreeSet::from([1, 2, 3])], nodes)
+    nodes.into()
 }
 
 /// The commands from log index 1 on.
@@ -54,8 +53,7 @@ pub fn entries(last: u64) -> PeerRequest {
         .into_iter()
         .chain(commands)
         .take_while(|(index, _)| *index <= last);
-    let entries =
-        entries.map(|(index, payload)| Entry::<RaftTypes> { log_id: log_id(index), payload }).collect();
+    let entries = entries.map(|(index, payload)| Entry { log_id: log_id(index), payload }).collect();
     PeerRequest::Append(AppendEntriesRequest {
         vote: Vote::new_committed(1, LEADER),
         prev_log_id: None,
@@ -67,11 +65,8 @@ pub fn entries(last: u64) -> PeerRequest {
 /// A snapshot request that covers the first `applied` commands.
 pub fn snapshot(applied: usize) -> PeerRequest {
     let last_log_id = Some(log_id(applied as u64));
-    let meta = SnapshotMeta {
-        last_log_id,
-        last_membership: StoredMembership::new(Some(log_id(0)), members()),
-        snapshot_id: "x".to_owned(),
-    };
+    let meta =
+        SnapshotMeta { last_log_id, last_membership: StoredMembership::new(Some(log_id(0)), members()) };
     let machine =
         SnapshotBytes { machine: machine(applied).snapshot().unwrap().into(), ..SnapshotBytes::default() };
     PeerRequest::Snapshot(SnapshotRequest { vote: Vote::new_committed(1, LEADER), meta, machine })

@@ -2,6 +2,7 @@
 //! thousands of them.
 
 use super::parts;
+use openraft::rt::WatchReceiver;
 use siltstone_core::{CommitIndex, with_causes};
 use siltstone_disk::{Disk, LossyDisk, create_dir_durable};
 use siltstone_format::manifest::Manifest;
@@ -174,10 +175,10 @@ pub fn disk_with(files: &Files) -> LossyDisk {
 
 /// Waits in virtual time until a snapshot covers this index.
 pub async fn until_snapshot(node: &MetadataNode, index: u64) -> bool {
-    let covers = move |metrics: &openraft::RaftMetrics<u64, openraft::BasicNode>| {
+    let covers = move |metrics: &openraft::RaftMetrics<siltstone_raft::RaftTypes>| {
         metrics.snapshot.is_some_and(|last| last.index >= index)
     };
     let mut metrics = node.raft().metrics();
-    let waited = tokio::time::timeout(std::time::Duration::from_secs(30), metrics.wait_for(covers)).await;
+    let waited = tokio::time::timeout(std::time::Duration::from_secs(30), metrics.wait_until(covers)).await;
     waited.is_ok_and(|seen| seen.is_ok())
 }

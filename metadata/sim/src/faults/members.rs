@@ -4,6 +4,7 @@
 use crate::event;
 use crate::rng::Rng;
 use crate::world::{MembershipStatus, World};
+use openraft::rt::WatchReceiver;
 use siltstone_raft::MembershipError;
 use siltstone_raft::MetadataNode;
 use std::collections::BTreeSet;
@@ -42,7 +43,7 @@ fn leader(world: &World) -> Option<MetadataNode> {
 }
 
 fn voters(node: &MetadataNode) -> BTreeSet<u64> {
-    node.raft().metrics().borrow().membership_config.voter_ids().collect()
+    node.raft().metrics().borrow_watched().membership_config.voter_ids().collect()
 }
 
 async fn take_in(world: Arc<World>, id: u64) {

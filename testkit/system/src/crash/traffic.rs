@@ -32,7 +32,7 @@ where
         let (target, ledger, left) = (target.clone(), ledger.clone(), left.clone());
         running.spawn(async move {
             let mut failures = Vec::new();
-            while left.fetch_update(Ordering::SeqCst, Ordering::SeqCst, |left| left.checked_sub(1)).is_ok() {
+            while left.try_update(Ordering::SeqCst, Ordering::SeqCst, |left| left.checked_sub(1)).is_ok() {
                 let request = ledger.lock().next_request();
                 let Some(request) = request else { break };
                 failures.extend(send(target.as_ref(), &ledger, &request).await);

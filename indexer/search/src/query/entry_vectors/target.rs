@@ -74,10 +74,10 @@ where
     F: Fn(f64, f64) -> f64,
 {
     let mut sums = [0.0; LANES];
-    let (left, right) = (left.chunks_exact(LANES), right.chunks_exact(LANES));
-    let rest = left.remainder().iter().zip(right.remainder());
+    let ((left, left_rest), (right, right_rest)) = (left.as_chunks::<LANES>(), right.as_chunks::<LANES>());
+    let rest = left_rest.iter().zip(right_rest);
     // Fixed lengths let the compiler vectorize the loop.
-    for (left, right) in left.zip(right) {
+    for (left, right) in left.iter().zip(right) {
         for lane in 0..LANES {
             sums[lane] += term(f64::from(left[lane]), f64::from(right[lane]));
         }
