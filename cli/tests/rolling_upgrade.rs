@@ -1,6 +1,6 @@
 //! Indexers of an old and of the current version share one cluster, and return the same results while they
 //! are replaced one by one. The storage version is raised only after the last old indexer has stopped, and
-//! the results stay the same while the data is rewritten.
+//! the results stay the same while the data is rewritten. Metadata members are replaced in the same way.
 //!
 //! `SILTSTONE_OLD_PROGRAM` is the old binary, and `SILTSTONE_PROGRAM` optionally the new one.
 //! `SILTSTONE_UPGRADE_ROUNDS` sets the number of rounds of writes and queries between two replacements, which
@@ -21,6 +21,7 @@ use siltstone_proto::v1::{
     CountByRequest, CountRequest, HistogramRequest, LogEntry, Order, PatternsRequest, QuerySpec,
     SearchRequest, WriteRequest,
 };
+use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};
 use std::net::TcpStream;
 use std::process::Command;
@@ -329,4 +330,57 @@ async fn old_and_new_indexers_agree_while_they_are_replaced_one_by_one() {
     }
     assert_eq!(cluster.versions().await, (StorageVersion::NEWEST, 4, 4));
     cluster.assert_rejects(&old);
+}
+
+/// Writes enough settings for a snapshot, and returns the log position of the last one.
+async fn write_settings(group: &Group, keys: &mut Vec<String>) -> u64 {
+    let mut index = 0;
+    for _ in 0..450 {
+        let key = format!("key-{}", keys.len());
+        index = group.put_at_leader(&key, b"value").await;
+        keys.push(key);
+    }
+    index
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs an old binary; run `cargo xtask soak rolling-upgrade`"]
+async fn old_and_new_metadata_members_keep_acknowledged_writes_through_an_upgrade_and_a_rollback() {
+    let old = std::env::var("SILTSTONE_OLD_PROGRAM")
+        .expect("SILTSTONE_OLD_PROGRAM must be the path of the old binary");
+    let new = std::env::var("SILTSTONE_PROGRAM").unwrap_or_else(|_| SILTSTONE.to_owned());
+    let mut group = Group::of_three();
+    let mut programs = BTreeMap::from([(1, &old), (2, &old), (3, &old)]);
+    group.program.clone_from(&old);
+    group.spawn_all();
+    group.leader(None).await;
+    let mut keys = Vec::new();
+    // A rollback is possible only while a member has the old version.
+    for (id, program) in [(1, &new), (2, &new), (2, &old), (1, &old), (3, &new), (2, &new), (1, &new)] {
+        programs.insert(id, program);
+        group.kill(id);
+        group.program.clone_from(program);
+        group.spawn(id, &[]);
+        group.applied(id, group.put_at_leader("last", b"value").await).await;
+        // Each member leaves in turn and catches up by a snapshot. Meanwhile the other two must be a quorum.
+        for (turn, (leaving, program)) in programs.iter().enumerate() {
+            if (id + *leaving) % 2 == 0 {
+                group.signal(*leaving, Signal::TERM);
+                assert_eq!(group.ended(*leaving), Some(0));
+            } else {
+                group.kill(*leaving);
+            }
+            let index = write_settings(&group, &mut keys).await;
+            group.program.clone_from(program);
+            group.spawn(*leaving, &[]);
+            // A sync that outlasts a request makes the leader send entries again.
+            group.delay(*leaving, if turn == 0 { "300" } else { "0" });
+            group.applied(*leaving, index).await;
+            group.applied(*leaving, group.put_at_leader("last", b"value").await).await;
+            group.delay(*leaving, "0");
+        }
+    }
+    for key in &keys {
+        assert!(group.holds(key).await, "{key} is lost");
+    }
 }

@@ -25,6 +25,8 @@ pub(crate) struct Group {
     /// The members' ports, reserved while they are not running.
     ports: Vec<TcpSocket>,
     pub(crate) flags: Vec<String>,
+    /// The binary that members are started with.
+    pub(crate) program: String,
 }
 
 /// A member's process.
@@ -81,6 +83,7 @@ impl Group {
             proxies: BTreeMap::new(),
             ports: Vec::new(),
             flags: flags.iter().map(ToString::to_string).collect(),
+            program: SILTSTONE.to_owned(),
         }
     }
 
@@ -145,9 +148,9 @@ impl Group {
     /// Like [`spawn`](Self::spawn), but the process may exit immediately. The line is then empty.
     pub(crate) fn try_spawn(&mut self, id: u64, instead_of_members: &[&str]) -> String {
         let member = &self.members[&id];
-        let mut words = member.launcher.iter().map(String::as_str).chain([SILTSTONE, "metadata", "serve"]);
+        let mut words = member.launcher.iter().chain([&self.program]);
         let mut serve = command(words.next().unwrap());
-        serve.args(words).args(["--id", &id.to_string(), "--listen", &member.address()]);
+        serve.args(words).args(["metadata", "serve", "--id", &id.to_string(), "--listen", &member.address()]);
         serve.arg("--data").arg(self.data(id)).arg("--sync-delay-file").arg(self.delay_file(id));
         if instead_of_members.is_empty() {
             serve.args(["--members", &self.member_list()]);
