@@ -144,7 +144,7 @@ fn encode(tokenizer: &Tokenizer, options: &EncodeOptions, texts: &[&str]) -> Res
 fn read_tokenizer(bytes: &[u8]) -> Result<Tokenizer, String> {
     let mut file: Value = serde_json::from_slice(bytes).map_err(|error| format!("invalid JSON: {error}"))?;
     // Pairs are never encoded, so a model must not be rejected for its pair template.
-    if file.pointer("/version").is_some_and(|version| version == "1.0")
+    if file.pointer("/version").is_none_or(|version| version == "1.0")
         && let Some(pair) = file.pointer_mut("/post_processor/pair")
     {
         *pair = json!([{"Sequence": {"id": "A", "type_id": 0}}, {"Sequence": {"id": "B", "type_id": 1}}]);

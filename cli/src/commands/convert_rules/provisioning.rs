@@ -3,6 +3,7 @@
 
 use super::ConvertRulesArgs;
 use serde::Deserialize;
+use serde::de::IgnoredAny;
 use serde_json::{Value, json};
 use siltstone_logql::{Query, parse, parse_duration_ns};
 use std::collections::{BTreeMap, BTreeSet};
@@ -40,7 +41,7 @@ struct RuleGroup {
     query_offset: Option<String>,
     /// Grafana has no limit on the series of a single rule.
     #[serde(rename = "limit")]
-    _limit: Option<u64>,
+    _limit: Option<IgnoredAny>,
     labels: Option<Labels>,
     rules: Vec<LokiRule>,
 }
