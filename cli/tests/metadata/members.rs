@@ -1,7 +1,7 @@
 //! Tests membership with real processes: replacing a lost member, leaving gracefully, and rejected changes.
 
 use crate::support::group::{Group, cli};
-use crate::support::{Process, Signal, siltstone};
+use crate::support::{Process, Signal, eventually, siltstone};
 use std::time::{Duration, Instant};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -129,6 +129,22 @@ async fn member_with_emptied_directory_does_not_participate() {
     group.put_at_leader("after", b"v").await;
     assert!(group.log(emptied).contains("the group expects another directory"), "{}", group.log(emptied));
     assert!(!group.log(emptied).contains('\x1b'), "a log file has no colours");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn moving_a_member_restores_the_quorum() {
+    let mut group = Group::start(&[1, 2], &[]).await;
+    let leader = group.leader(None).await;
+    let moved = 3 - leader;
+    group.kill(moved);
+    eventually("the leader loses its quorum", async || group.log(leader).contains("cannot reach a quorum"))
+        .await;
+    group.place(moved).await;
+    group.spawn(moved, &[]);
+    let address = format!("127.0.0.1:{}", group.proxies[&moved].port);
+    let (done, text) = group.cli(&["members", "move", "--id", &moved.to_string(), "--address", &address]);
+    assert!(done, "{text}");
+    group.put_at_leader("after", b"v").await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -5,6 +5,7 @@ use openraft::{BasicNode, Membership};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -25,11 +26,14 @@ struct State {
     leader: Instant,
     /// For each follower, the send time of the newest message that it acknowledged.
     followers: BTreeMap<u64, Instant>,
+    /// The id and new address of the member that is being moved.
+    moving: Weak<(u64, String)>,
 }
 
 impl PeerContacts {
     pub(crate) fn new() -> Self {
-        let state = Mutex::new(State { leader: Instant::now(), followers: BTreeMap::new() });
+        let state =
+            Mutex::new(State { leader: Instant::now(), followers: BTreeMap::new(), moving: Weak::new() });
         Self { state, is_silent: AtomicBool::new(false), vote_gate: tokio::sync::Mutex::default() }
     }
 
@@ -37,6 +41,18 @@ impl PeerContacts {
     /// a vote takes a disk sync, and campaigning during that time would override the vote with a newer term.
     pub(crate) async fn vote_gate(&self) -> tokio::sync::MutexGuard<'_, ()> {
         self.vote_gate.lock().await
+    }
+
+    /// Sends a member's messages to another address until the returned guard is dropped.
+    pub(crate) fn redirect(&self, id: u64, address: &str) -> Arc<(u64, String)> {
+        let guard = Arc::new((id, address.to_owned()));
+        self.state.lock().moving = Arc::downgrade(&guard);
+        guard
+    }
+
+    /// Returns the address that a member is [redirected](Self::redirect) to.
+    pub(crate) fn redirected(&self, id: u64) -> Option<String> {
+        self.state.lock().moving.upgrade().filter(|moving| moving.0 == id).map(|moving| moving.1.clone())
     }
 
     /// Stops or resumes sending messages as leader.

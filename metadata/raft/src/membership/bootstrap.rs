@@ -67,8 +67,8 @@ impl Inner {
         kept.is_err()
     }
 
-    /// Writes the first log entry, which is identical on every member, if all members have persisted their
-    /// directory ids.
+    /// Writes the first log entry, which lists the same members everywhere, if all members have persisted
+    /// their directory ids.
     async fn initialize(&self, members: &BTreeMap<u64, PeerHello>) -> bool {
         if members.values().any(|hello| hello.phase == BootstrapPhase::Fresh) {
             return false;

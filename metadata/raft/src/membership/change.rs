@@ -7,17 +7,21 @@ use super::error::MembershipError;
 use crate::error_text::ErrorText;
 use crate::network::Peer;
 use crate::node::{Inner, MetadataNode};
-use openraft::errors::{ChangeMembershipError, ClientWriteError, RaftError};
+use openraft::errors::{ChangeMembershipError, ClientWriteError, ForwardReason, RaftError};
 use openraft::rt::WatchReceiver;
 use openraft::{BasicNode, ChangeMembers, ServerState};
 use siltstone_core::Incarnation;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 use tokio::sync::OwnedMutexGuard;
+use tokio::time::Instant;
 
 /// The maximum lag of a learner at promotion. This is one second of entries in a busy group, so commits do
 /// not wait for it to catch up.
 const LAG_ENTRIES_MAX: u64 = 1_000;
+
+const QUORUM_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 impl MetadataNode {
     /// Adds a learner. It must be reachable, so that the group can record its directory id. Idempotent.
@@ -82,7 +86,13 @@ impl MetadataNode {
         }
         let nodes =
             BTreeMap::from([(id, BasicNode { addr: Peer { directory: hello.directory, ..peer }.to_text() })]);
-        inner.change_under(change, ChangeMembers::SetNodes(nodes)).await
+        // openraft appends nothing without a recent response from a quorum, which may need this member.
+        let redirect = inner.contacts.redirect(id, address);
+        let deadline = Instant::now() + inner.config.election_timeout_max();
+        while !inner.has_quorum() && Instant::now() < deadline {
+            tokio::time::sleep(QUORUM_POLL_INTERVAL).await;
+        }
+        inner.change_under((change, redirect), ChangeMembers::SetNodes(nodes)).await
     }
 
     /// Sets the voters to exactly these members. Promoted learners must have caught up. Other members remain
@@ -218,8 +228,7 @@ impl Inner {
     }
 
     /// Waits for a change while this member is leader in the current term, plus a grace period for openraft
-    /// to report the outcome. The limit is needed because openraft never reports an entry that returns to
-    /// this member inside a snapshot.
+    /// to report the outcome. A former leader that is partitioned would otherwise keep the change lock.
     async fn while_leading<F>(&self, change: F) -> Option<F::Output>
     where
         F: Future,
@@ -240,9 +249,9 @@ impl Inner {
         }
     }
 
-    /// Changes the membership by joint consensus (Ongaro's thesis, section 4.3). Demoted voters remain
-    /// learners. The change runs to completion even if the caller stops waiting, because the joint
-    /// configuration needs a quorum of both voter sets.
+    /// Changes the membership, by joint consensus (Ongaro's thesis, section 4.3) unless all old and new
+    /// quorums intersect. Demoted voters remain learners. The change runs to completion even if the caller
+    /// stops waiting, because the joint configuration needs a quorum of both voter sets.
     async fn change(self: &Arc<Self>, change: ChangeMembers<u64, BasicNode>) -> Result<(), MembershipError> {
         self.change_under(self.begin_change()?, change).await
     }
@@ -284,6 +293,12 @@ impl Inner {
                 }
                 other => unknowable(other.to_string()),
             }),
+            // A retry is safe: at most the joint configuration of the same change was appended.
+            Err(RaftError::APIError(ClientWriteError::ForwardToLeader(error)))
+                if error.reason == ForwardReason::LeaseExpired =>
+            {
+                Err(MembershipError::NoQuorum)
+            }
             // As with any proposal, the entry may already have been appended.
             Err(error) => Err(unknowable(error.error_text())),
         }

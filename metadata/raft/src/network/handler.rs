@@ -109,6 +109,10 @@ impl Inner {
         let log_ids: Vec<_> = request.entries.iter().map(|entry| entry.log_id).collect();
         // The first request from a new leader makes this member persist a vote for it.
         let is_new = self.log_store.vote().map_err(ended)? != Some(vote);
+        if !is_new {
+            // The leader may cancel the request before a slow sync ends.
+            self.contacts.heard_leader();
+        }
         let _gate = if is_new { Some(self.contacts.vote_gate().await) } else { None };
         let whole = self.raft.append_entries(request);
         // While entries keep arriving and a sync outlasts the leader's timeout, each retry has more entries

@@ -55,8 +55,9 @@ impl RaftNetworkFactory<RaftTypes> for Network {
 impl PeerNetwork {
     /// Sends a request. openraft leaves its timeout to the network.
     async fn call(&self, request: PeerRequest, option: &RPCOption) -> Result<PeerResponse, RpcError> {
-        let response =
-            tokio::time::timeout(option.hard_ttl(), self.transport.call(&self.peer, request)).await;
+        let moved = self.contacts.redirected(self.peer.id).map(|address| Peer { address, ..self.peer });
+        let call = self.transport.call(moved.as_ref().unwrap_or(&self.peer), request);
+        let response = tokio::time::timeout(option.hard_ttl(), call).await;
         // openraft backs off after `Unreachable`. A peer that rejects one request rejects the next too, but a
         // lost message is sent again immediately.
         Ok(response
