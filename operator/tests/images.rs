@@ -34,8 +34,8 @@ pub(crate) fn program() -> Result<PathBuf> {
     }
     let own = std::env::current_exe().context("ask for the path of this program")?;
     let path = own
-        .parent()
-        .and_then(std::path::Path::parent)
+        .ancestors()
+        .find(|profile| profile.with_file_name("tmp").as_os_str() == env!("CARGO_TARGET_TMPDIR"))
         .context("this program lies in no target folder")?
         .join("siltstone");
     ensure!(path.is_file(), "there is no {}: cargo build -p siltstone", path.display());
