@@ -35,6 +35,13 @@ fn random_faults_break_no_invariant() {
     all_are_sound(setting("SILTSTONE_SIM_SEEDS", 300), RunOptions::default());
 }
 
+/// In this seed, a learner is removed before it has applied any entry.
+#[test]
+fn member_without_incarnation_notices_its_removal() {
+    let outcome = run(1052, RunOptions::default());
+    assert!(outcome.failure.is_none(), "{}", failure_report(&outcome, RunOptions::default()));
+}
+
 #[test]
 fn each_named_scenario_passes() {
     let seeds = setting("SILTSTONE_SIM_SEEDS", 300).div_ceil(20);

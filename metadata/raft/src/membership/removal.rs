@@ -40,12 +40,13 @@ impl Inner {
         {
             return false;
         }
-        // Members of another incarnation may have the same ids and addresses.
+        // Members of another incarnation may have the same ids and addresses. A member that has applied no
+        // entry does not know its own. Stopping it by mistake loses no data.
         let own = self.manifests.borrow().incarnation;
         let hellos = self.hello_members().await;
-        own != Incarnation(0)
-            && hellos.iter().any(|(_, hello)| {
-                hello.as_ref().is_some_and(|hello| hello.is_requester_removed && hello.incarnation == own)
-            })
+        hellos
+            .into_iter()
+            .filter_map(|(_, hello)| hello)
+            .any(|hello| hello.is_requester_removed && (own == Incarnation(0) || hello.incarnation == own))
     }
 }
