@@ -1,6 +1,6 @@
 //! Splits bodies directly into the columns of a block of rows.
 
-use super::split::{Split, split_range};
+use super::split::split_range;
 use crate::bytes::append_range;
 use std::ops::Range;
 
@@ -17,20 +17,18 @@ pub struct SplitColumns<'a> {
 impl SplitColumns<'_> {
     /// Appends the pattern and the variables of a part of a text.
     #[inline]
-    pub fn push(&mut self, text: &[u8], body: Range<usize>, scratch: &mut Split) {
+    pub fn push(&mut self, text: &[u8], body: Range<usize>) {
         #[cfg(target_arch = "x86_64")]
         let body = body.start + super::kernel::push_start(&text[body.clone()], self)..body.end;
         if !body.is_empty() {
-            self.push_portably(text, body, scratch);
+            self.push_portably(text, body);
         }
     }
 
-    pub(super) fn push_portably(&mut self, text: &[u8], body: Range<usize>, scratch: &mut Split) {
-        split_range(text, body, scratch);
-        self.patterns.extend_from_slice(scratch.pattern());
-        self.ends.extend(scratch.ranges().map(|variable| {
+    pub(super) fn push_portably(&mut self, text: &[u8], body: Range<usize>) {
+        split_range(text, body, self.patterns, |variable| {
             append_range(text, variable, self.variables);
-            self.variables.len() as u32
-        }));
+            self.ends.push(self.variables.len() as u32);
+        });
     }
 }

@@ -48,7 +48,7 @@ fn assert_lossless(body: &[u8]) {
         let (mut patterns, mut bytes, mut ends) = (vec![b'p'], vec![b'v'], vec![1]);
         let mut columns = SplitColumns { patterns: &mut patterns, variables: &mut bytes, ends: &mut ends };
         let push = if is_portable { SplitColumns::push_portably } else { SplitColumns::push };
-        push(&mut columns, &text, 1..text.len() - 1, &mut parts);
+        push(&mut columns, &text, 1..text.len() - 1);
         assert_eq!((&patterns[1..], &bytes[1..], &ends), (&*pattern, &*variables.concat(), &expected_ends));
     }
 }

@@ -1,7 +1,7 @@
 //! Reading patterns: iterating over literals and slots.
 
 use super::{ESCAPE_BYTE, SLOT_BYTE};
-use crate::bytes::{ByteClass, for_each_bit};
+use crate::bytes::{ByteClass, LANES, for_each_bit, lanes_at};
 
 /// The bytes of a body that its pattern escapes.
 pub(super) const SPECIAL_BYTES: ByteClass<1> = ByteClass([[ESCAPE_BYTE, SLOT_BYTE]]);
@@ -45,7 +45,14 @@ pub fn literal_bytes(pattern: &[u8]) -> usize {
 
 /// Counts the slots of a pattern without escapes.
 fn count_plain_slots(pattern: &[u8]) -> Option<usize> {
-    memchr::memchr(ESCAPE_BYTE, pattern).is_none().then(|| memchr::memchr_iter(SLOT_BYTE, pattern).count())
+    // Most patterns are short, and a call of `memchr` would cost more than this loop.
+    let (mut slots, mut escapes) = (0, 0);
+    for start in (0..pattern.len()).step_by(LANES) {
+        let bytes = lanes_at(pattern, start);
+        slots += usize::from(bytes.iter().map(|byte| u8::from(*byte == SLOT_BYTE)).sum::<u8>());
+        escapes |= ByteClass::of(ESCAPE_BYTE).matches(&bytes);
+    }
+    (escapes == 0).then_some(slots)
 }
 
 impl<'a> Iterator for PatternPieces<'a> {

@@ -57,15 +57,23 @@ impl Split {
 /// # Panics
 /// If `body` is longer than [`BODY_BYTES_MAX`]. Ingest rejects such bodies earlier.
 pub fn split(body: &[u8], out: &mut Split) {
-    split_range(body, 0..body.len(), out);
-}
-
-/// Like [`split`], for a part of a text. The positions of the variables refer to the whole text.
-pub(super) fn split_range(body: &[u8], Range { start, end }: Range<usize>, out: &mut Split) {
-    assert!(body.len() <= BODY_BYTES_MAX, "a body of {} bytes should have been rejected", body.len());
     out.pattern.clear();
     out.variables.clear();
-    let mut cutter = Cutter { body, out, copied: start, run_start: start, open_with_digit: false };
+    split_range(body, 0..body.len(), &mut out.pattern, |Range { start, end }| {
+        out.variables.push(Variable { start: start as u32, end: end as u32 });
+    });
+}
+
+/// Appends the pattern of a part of a text, and calls `each` with the position of each variable in the text.
+#[inline]
+pub(super) fn split_range(
+    body: &[u8],
+    Range { start, end }: Range<usize>,
+    pattern: &mut Vec<u8>,
+    each: impl FnMut(Range<usize>),
+) {
+    assert!(body.len() <= BODY_BYTES_MAX, "a body of {} bytes should have been rejected", body.len());
+    let mut cutter = Cutter { body, pattern, each, copied: start, run_start: start, open_with_digit: false };
     // The last block is never full, so it closes any open run.
     for base in (start..end + 1).step_by(BLOCK_BYTES) {
         cutter.block(base, ByteClasses::of(body, base, BLOCK_BYTES.min(end - base)));
@@ -82,6 +90,7 @@ struct ByteClasses {
 }
 
 impl ByteClasses {
+    #[inline(always)]
     fn of(body: &[u8], base: usize, length: usize) -> Self {
         let mut classes = Self::default();
         let mut add = |at: usize, bytes: &[u8; LANES]| {
@@ -101,9 +110,10 @@ impl ByteClasses {
     }
 }
 
-struct Cutter<'a> {
+struct Cutter<'a, F> {
     body: &'a [u8],
-    out: &'a mut Split,
+    pattern: &'a mut Vec<u8>,
+    each: F,
     /// Number of body bytes already assigned to the pattern or a variable.
     copied: usize,
     /// Start of the run that reaches the end of the previous block, or the end of that block if there is
@@ -113,7 +123,8 @@ struct Cutter<'a> {
     open_with_digit: bool,
 }
 
-impl Cutter<'_> {
+impl<F: FnMut(Range<usize>)> Cutter<'_, F> {
+    #[inline(always)]
     fn block(&mut self, base: usize, classes: ByteClasses) {
         // Adding a run's digit bits to the run carries a bit to the position just past its end; a run without
         // digits is unchanged. A run from the previous block that already had a digit carries into bit 0.
@@ -142,8 +153,8 @@ impl Cutter<'_> {
             if before == 0 { self.run_start } else { base + (u64::BITS - before.leading_zeros()) as usize };
         let end = base + end as usize;
         self.literal_until(start);
-        self.out.pattern.push(SLOT_BYTE);
-        self.out.variables.push(Variable { start: start as u32, end: end as u32 });
+        self.pattern.push(SLOT_BYTE);
+        (self.each)(start..end);
         self.copied = end;
     }
 
@@ -158,7 +169,7 @@ impl Cutter<'_> {
             }
             if special >> event & 1 == 1 {
                 self.literal_until(base + event as usize);
-                self.out.pattern.push(ESCAPE_BYTE);
+                self.pattern.push(ESCAPE_BYTE);
             }
             events &= events - 1;
         }
@@ -166,7 +177,7 @@ impl Cutter<'_> {
 
     #[inline(always)]
     fn literal_until(&mut self, end: usize) {
-        append_range(self.body, self.copied..end, &mut self.out.pattern);
+        append_range(self.body, self.copied..end, self.pattern);
         self.copied = end;
     }
 }

@@ -3,7 +3,7 @@
 use super::intern::PatternIntern;
 use super::{Pattern, Rows};
 use bytes::Bytes;
-use siltstone_core::pattern::{PatternHash, Split, SplitColumns};
+use siltstone_core::pattern::{PatternHash, SplitColumns};
 use std::ops::Range;
 
 /// A pattern's hash, its range of a buffer, and its number of slots.
@@ -12,7 +12,6 @@ type BufferedPattern = (PatternHash, Range<usize>, u32);
 /// Fills the body columns of one block of rows at a time.
 #[derive(Default)]
 pub(crate) struct BodySplitter {
-    split: Split,
     numbers: PatternIntern,
     patterns: Vec<BufferedPattern>,
     pub(crate) pattern_bytes: Vec<u8>,
@@ -36,7 +35,7 @@ impl BodySplitter {
         let (start, bytes, first) =
             (self.pattern_bytes.len(), rows.variable_bytes.len(), rows.variable_ends.len());
         let (variables, ends) = (&mut rows.variable_bytes, &mut rows.variable_ends);
-        SplitColumns { patterns: &mut self.pattern_bytes, variables, ends }.push(text, body, &mut self.split);
+        SplitColumns { patterns: &mut self.pattern_bytes, variables, ends }.push(text, body);
         let (range, mut hash) = (start..self.pattern_bytes.len(), PatternHash::default());
         let pattern = &self.pattern_bytes[range.clone()];
         let is_same = |number: usize| self.pattern_bytes[self.patterns[number].1.clone()] == *pattern;
