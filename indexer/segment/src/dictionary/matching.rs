@@ -5,6 +5,7 @@
 //! are all keys with a prefix that cannot match. One page is held at a time.
 
 use super::page::{DictionaryPage, shared_and_rest};
+use super::trigrams::TrigramSet;
 use super::writer::PageKey;
 use super::{Dictionary, KeyEntry};
 use crate::error::SegmentError;
@@ -22,20 +23,23 @@ impl Dictionary {
         text: &[u8],
         each: &mut KeyVisitor<'_>,
     ) -> Result<(), SegmentError> {
-        let (required, mut key) = (CharacterSet::of_ascii(text), Vec::new());
+        let (characters, mut key) = (CharacterSet::of_ascii(text), Vec::new());
+        let mut trigrams = TrigramSet::default();
+        trigrams.extend(text);
         let finder = memchr::memmem::Finder::new(text);
         let pages = self.keys.iter().enumerate().skip(PageKey::page_of(&self.keys, prefix).unwrap_or(0));
         for (number, page_key) in pages.take_while(|(_, page)| !is_after(&page.first_key, prefix)) {
             self.file.check_cancelled()?;
             let page = self.load(number)?;
             for block in page.block_of(prefix)?..page.blocks() {
-                if is_after(page.first_key(block)?, prefix) {
-                    return Ok(());
-                }
-                let may_contain = text.is_empty()
-                    || (page.characters()?[block].has_all(required)
-                        && finder.find(page.join_keys(block, &mut key)?).is_some());
-                if !may_contain {
+                let may_contain = match text.len() {
+                    0 => true,
+                    1 | 2 => page.characters()?[block].has_all(characters),
+                    _ => page.trigrams()?[block].has_all(&trigrams),
+                };
+                if !may_contain
+                    || (!text.is_empty() && finder.find(page.join_keys(block, &mut key)?).is_none())
+                {
                     continue;
                 }
                 let (mut keys, mut values) = (page.keys(block)?, page.values(block, page_key.base)?);

@@ -8,6 +8,7 @@
 mod matching;
 mod page;
 mod reader;
+mod trigrams;
 mod writer;
 
 pub(crate) use reader::{Dictionary, DictionaryIter};

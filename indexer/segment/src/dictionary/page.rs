@@ -1,5 +1,6 @@
 //! A decompressed dictionary page: blocks of front-coded keys, and their values.
 
+use super::trigrams::TrigramSet;
 use super::writer::StreamOffsets;
 use super::{
     BLOCK_KEYS, KeyEntry, ROWS_MANY, ROWS_MASK, ROWS_ONE, RowsRef, WORDS_MANY, WORDS_MASK, WORDS_ONE,
@@ -27,6 +28,7 @@ pub(super) struct DictionaryPage {
     /// The first eight bytes of each block's first key, which decide most comparisons.
     first_bytes: Vec<u64>,
     characters: OnceLock<Vec<CharacterSet>>,
+    trigrams: OnceLock<Vec<TrigramSet>>,
     keys: Range<usize>,
     heads: Range<usize>,
     single_rows: Range<usize>,
@@ -66,6 +68,7 @@ impl DictionaryPage {
             blocks,
             first_bytes: Vec::new(),
             characters: OnceLock::new(),
+            trigrams: OnceLock::new(),
             keys,
             heads,
             single_rows,
@@ -208,8 +211,28 @@ impl DictionaryPage {
         Ok(self.characters.get_or_init(|| sets))
     }
 
+    /// Returns the three-byte sequences in the keys of each block.
+    pub(super) fn trigrams(&self) -> Result<&[TrigramSet], SegmentError> {
+        if let Some(known) = self.trigrams.get() {
+            return Ok(known);
+        }
+        let (mut sets, mut key) = (vec![TrigramSet::default(); self.blocks()], Vec::new());
+        for (block, set) in sets.iter_mut().enumerate() {
+            let mut keys = self.keys(block)?;
+            for _ in 0..self.block_keys(block) {
+                let (shared, rest) = shared_and_rest(&mut keys)?;
+                key.truncate(shared);
+                let start = key.len().saturating_sub(2);
+                key.extend_from_slice(rest);
+                set.extend(&key[start..]);
+            }
+        }
+        Ok(self.trigrams.get_or_init(|| sets))
+    }
+
     pub(super) fn heap_bytes(&self) -> usize {
-        self.bytes.len() + self.blocks.len() * (size_of::<BlockStart>() + 8 + size_of::<CharacterSet>())
+        let filters = size_of::<CharacterSet>() + size_of::<TrigramSet>();
+        self.bytes.len() + self.blocks.len() * (size_of::<BlockStart>() + 8 + filters)
     }
 }
 
