@@ -194,8 +194,10 @@ async fn fields_are_filtered_and_unwrapped_without_reading_lines() {
     let oldest =
         loki_json(&server, "query_range", &[("query", r#"{namespace="shop"} | json | duration_ms < 3"#)]);
     assert_eq!(oldest["data"]["stats"]["summary"]["totalEntriesReturned"], 3);
-    let (status, message) =
-        loki_request(&server, "query", "", &[("query", r#"sum(bytes_over_time({namespace="shop"} [1h]))"#)]);
+    let bytes: usize = lines.iter().map(|line| line[1].as_str().unwrap().len()).sum();
+    assert_eq!(number(r#"sum(bytes_over_time({namespace="shop"} [1h]))"#), bytes.to_string());
+    let formatted = r#"sum(bytes_over_time({namespace="shop"} | line_format "{{__line__}}." [1h]))"#;
+    let (status, message) = loki_request(&server, "query", "", &[("query", formatted)]);
     assert!(
         status == 400 && message.contains("rows"),
         "what does read lines meets the limit: {status} {message}"

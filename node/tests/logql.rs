@@ -300,8 +300,8 @@ async fn metric_query_stops_reading_at_the_series_limit() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn chunk_counts_once_toward_the_row_limit() {
     const LINES: i64 = 2 * siltstone_core::CHUNK_ROWS_MAX as i64;
-    // The captures and the lengths both need the lines.
-    let query = r#"sum by (verb) (bytes_over_time({namespace="shop"} | pattern "<_> <verb>" [1h]))"#;
+    // The regular expression and the template both need the lines.
+    let query = r#"sum(bytes_over_time({namespace="shop"} |~ `\d\s+p` | line_format "{{__line__}}." [1h]))"#;
     for (rows_max, is_accepted) in [(LINES + 100, true), (LINES - 100, false)] {
         let cluster =
             TestCluster::default().with_config(|config| config.usage.limits.rows_max = rows_max as u64);

@@ -88,6 +88,14 @@ pub(crate) fn stored_field_column(bodies: &ChunkBodies, name: &str) -> Result<Co
     Ok(builder.finish())
 }
 
+/// Builds a column from the length of each row.
+pub(crate) fn length_column(lengths: impl IntoIterator<Item = u32>) -> Column {
+    let (mut builder, mut known) = (ColumnBuilder::new(0), FxHashMap::default());
+    let code = |length| *known.entry(length).or_insert_with(|| builder.add_number(f64::from(length)));
+    *builder.codes() = lengths.into_iter().map(code).collect();
+    builder.finish()
+}
+
 /// Returns how the values of a place are decoded, after a number for that.
 const fn syntax_of(place: ValuePlace) -> (usize, ValueSyntax) {
     match place {

@@ -24,7 +24,6 @@ mod named;
 mod needle;
 mod pattern_tokens;
 mod patterns;
-mod phrase_finder;
 mod postings;
 mod query;
 mod rank;

@@ -20,6 +20,12 @@ impl SegmentKey {
         matches!(self.0, Derived::TokenIndex(_))
     }
 
+    /// Whether the value is a part of a decoded chunk, which saves much less time per byte than a column.
+    #[must_use]
+    pub const fn is_chunk_data(&self) -> bool {
+        matches!(self.0, Derived::SearchedColumns(_))
+    }
+
     /// Whether the value is the result of a part of a query, and of no use to other queries.
     #[must_use]
     pub const fn is_result(&self) -> bool {
@@ -48,6 +54,7 @@ pub(crate) enum Derived {
     Irregular,
     ContextPatterns,
     EscapedRows,
+    EscapedBytes,
     FieldNames,
     AttributeNames,
     /// The chunks that may have a field.
@@ -73,6 +80,10 @@ pub(crate) enum Derived {
     /// By chunk ordinal and field name.
     FieldColumn(u32, Arc<str>),
     FieldBounds(u32, Arc<str>),
+    /// By chunk ordinal.
+    LineLengths(u32),
+    /// By chunk ordinal.
+    SearchedColumns(u32),
     /// By chunk ordinal and extractor key.
     Extracted(u32, Arc<str>),
 }
@@ -96,6 +107,9 @@ pub trait SegmentSource: Send + Sync {
     ) -> Option<CachedValue> {
         load().map(|(value, _)| value)
     }
+
+    /// Caches a value of some size in place of any earlier one.
+    fn replace(&self, _key: SegmentKey, _value: CachedValue, _bytes: usize) {}
 
     /// Whether the cache accepts another [index](SegmentKey::is_index).
     fn has_room_for_index(&self) -> bool {

@@ -24,6 +24,7 @@ fn columns() -> impl Strategy<Value = Vec<StoredColumn>> {
         StoredColumn::InBody("code".to_owned()),
         StoredColumn::InBody("k8s.co".to_owned()),
         StoredColumn::Pattern,
+        StoredColumn::LineLength,
     ]);
     prop::collection::vec(column, 0..4)
 }
@@ -44,6 +45,7 @@ fn value_of(column: &StoredColumn, row: &Row) -> Option<String> {
         }
         StoredColumn::InBody(name) => siltstone_line::field(&row.body, name).as_ref().map(text_of),
         StoredColumn::Pattern => Some(siltstone_line::pattern_of_line(&row.body).0.to_string()),
+        StoredColumn::LineLength => Some(String::from_utf8_lossy(&row.body).len().to_string()),
     }
 }
 
@@ -86,7 +88,12 @@ proptest! {
                     for (row, body) in batch.matches().iter().zip(batch.bodies(batch.matches())?) {
                         let values = columns
                             .iter()
-                            .map(|column| column.text(column.code(row)).map(str::to_owned))
+                            .map(|column| match column.text(column.code(row))? {
+                                "" if column.is_numeric() => {
+                                    Some(column.floats()[usize::from(column.code(row))].to_string())
+                                }
+                                text => Some(text.to_owned()),
+                            })
                             .collect::<Vec<_>>();
                         found.push((
                             RowPosition {

@@ -33,6 +33,12 @@ fn term(term: String) -> Expr {
 }
 
 static LARGE: LazyLock<(Memory, SegmentBytes)> = LazyLock::new(|| {
+    let memory = large_pack();
+    let segment = memory.build(|_| true);
+    (memory, segment)
+});
+
+fn large_pack() -> Memory {
     let row = |row: u64| {
         let fields = format!("a={} b={} c={}", row % 2, row % 3, row % 6);
         let body = format!("trace {} of {} in 0123abcd {fields}", id(row), user(row)).into_bytes();
@@ -42,26 +48,24 @@ static LARGE: LazyLock<(Memory, SegmentBytes)> = LazyLock::new(|| {
         id,
         rows: (0..).zip((id * CHUNK_ROWS..(id + 1) * CHUNK_ROWS).map(row)).collect(),
     };
-    let memory = Case {
+    Case {
         chunks: (0..CHUNKS).map(chunk).collect(),
         expr: Expr::All,
         limit: 1,
         before: None,
         deleted: Default::default(),
     }
-    .memory(Formats::V3);
-    let segment = memory.build(|_| true);
-    (memory, segment)
-});
+    .memory(Formats::V3)
+}
 
-/// Records the chunks that are fetched, and those whose lines are assembled.
+/// Records the chunks that are fetched, and those whose lines are assembled. It may have a pack of its own.
 #[derive(Default)]
-struct RecordingFetcher(Mutex<Vec<u64>>, Mutex<Vec<u64>>);
+struct RecordingFetcher(Mutex<Vec<u64>>, Mutex<Vec<u64>>, Option<Memory>);
 
 impl RecordingFetcher {
     fn record(&self, chunk: ChunkId) -> &Memory {
         self.0.lock().unwrap().push(chunk.0);
-        &LARGE.0
+        self.2.as_ref().unwrap_or(&LARGE.0)
     }
 }
 
@@ -246,4 +250,34 @@ fn chunks_that_are_searched_often_are_indexed_gradually_and_then_not_fetched() {
     source.evict_indexes();
     assert!((50..110).all(|number| fetches(number) == CHUNKS as usize));
     assert_eq!((110..200).map(fetches).min(), Some(0));
+}
+
+#[test]
+fn searches_for_other_values_of_a_field_fetch_no_chunk() {
+    let source = RangeSource::new(LARGE.1.clone());
+    // Other tests decode whole chunks, which are too large to copy.
+    let fetcher = Arc::new(RecordingFetcher(Mutex::default(), Mutex::default(), Some(large_pack())));
+    let count = |expr: &Expr| {
+        let count = SegmentLeaf::new(source.open().unwrap(), fetcher.clone()).count(expr).unwrap();
+        (count, std::mem::take(&mut *fetcher.0.lock().unwrap()))
+    };
+    let phrase = |words: [&str; 2]| Expr::Text(Text::Phrase(words.map(str::to_owned).into()));
+    let substring = |text: &str| Expr::Contains(Needle { text: text.to_owned(), ignores_case: false });
+    let rows = CHUNKS * CHUNK_ROWS / 3;
+    assert_eq!(count(&phrase(["b", "0"])), (rows, Vec::from_iter(0..CHUNKS)));
+    assert_eq!(count(&phrase(["b", "1"])), (rows, vec![]));
+    assert_eq!(count(&substring(" b=2 ")).0, rows);
+    assert_eq!(count(&substring(" b=1 ")), (rows, vec![]));
+    assert_eq!(count(&phrase(["b", "2"])), (rows, vec![]));
+}
+
+#[test]
+fn a_field_value_is_searched_in_chunks_with_escapes_only_if_those_can_spell_it() {
+    let chunk = |line: &str| vec![line.as_bytes().to_vec()];
+    let case = crate::body_columns::case_of([r#"{"a":"te\u0061"}"#, r#"{"a":"\u003cx"}"#].map(chunk).into());
+    let memory = case.memory(Formats::V3);
+    let leaf = memory.source_by_range(memory.build(|_| true));
+    let equals = |text| Expr::Field(Field::Attribute("a".to_owned()), Predicate::Equals(Literal::bare(text)));
+    assert_eq!(leaf.count(&equals("tea")).unwrap(), 1);
+    assert_eq!(["tea", "pot"].map(|text| leaf.explain(&equals(text)).unwrap().rows), [2, 0]);
 }

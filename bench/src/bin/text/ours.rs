@@ -166,6 +166,10 @@ impl SegmentSource for CachedSegment {
         lock(&self.values[usize::from(key.is_result())]).get(key).cloned()
     }
 
+    fn replace(&self, key: SegmentKey, value: CachedValue, _: usize) {
+        lock(&self.values[usize::from(key.is_result())]).insert(key, value);
+    }
+
     fn get_or_load(
         &self,
         key: SegmentKey,

@@ -9,6 +9,9 @@ use crate::pattern::{ESCAPE_BYTE, PatternPiece, RUN_BYTES, SLOT_BYTE, pieces};
 
 const ESC: u8 = 0x1b;
 
+/// The bytes after which a word can have a context, padded to the width of a vector.
+pub(super) const MARKS: &[u8; 16] = b"\\{#[():;<=>?????";
+
 /// The context that precedes a word.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum WordContext {
@@ -306,7 +309,6 @@ fn begins_longer_escape(run: &[u8], behind: &[u8]) -> bool {
 /// Returns the context of the run or slot at `start`. `last` is the context of the previous slot.
 #[inline]
 fn before(marked: &[u8], start: usize, stretch: &mut Stretch, last: WordContext) -> WordContext {
-    const MARKS: &[u8; 16] = b"\\{#[():;<=>?????";
     match marked[..start] {
         [.., byte] if ByteClass::of(byte).matches(MARKS) != 0 => after_mark(marked, start, stretch, last),
         _ => WordContext::Other,

@@ -31,12 +31,14 @@ mod characters;
 mod context;
 mod cut;
 mod offsets;
+mod phrase_finder;
 mod prose;
 mod unescape;
 
 pub use characters::{continues_word, is_whole_word};
 pub use context::{SlotContexts, VariableReader, has_context};
 pub use offsets::tokens_with_offsets;
+pub use phrase_finder::PhraseFinder;
 pub use prose::AttributeTextPolicy;
 pub use unescape::unescaped;
 

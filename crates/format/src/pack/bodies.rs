@@ -22,7 +22,7 @@ use bytes::Bytes;
 use siltstone_core::pattern::Alphabet;
 use std::hint::select_unpredictable;
 use std::ops::Range;
-use std::sync::OnceLock;
+use std::sync::{Arc, OnceLock};
 
 /// The code of a row that has no value in a column.
 const NO_VALUE: u16 = u16::MAX;
@@ -42,6 +42,8 @@ pub struct ChunkBodies {
     layout_ids: Vec<u16>,
     skeletons: StoredColumn,
     columns: Vec<StoredColumn>,
+    /// Whether this is a [copy of the decoded parts](Self::decoded_parts).
+    is_partial_copy: bool,
 }
 
 /// A piece of a column: uncompressed in the head, or a compressed block.
@@ -61,10 +63,11 @@ pub(super) struct StoredColumn {
     pub(super) variable_bytes_max: usize,
     /// The codes, the patterns and the streams.
     pieces: [Piece; 2 + STREAMS],
-    patterns: OnceLock<Box<PatternList>>,
+    patterns: OnceLock<Arc<PatternList>>,
     pattern_ids: OnceLock<Vec<u16>>,
-    values: OnceLock<Box<TextList>>,
+    values: OnceLock<Arc<TextList>>,
     codes: OnceLock<Vec<u16>>,
+    has_ascii_variables: OnceLock<bool>,
 }
 
 /// How a chunk stores a field.
@@ -159,8 +162,8 @@ impl ChunkBodies {
         let ids = indexes(&ids, rows, patterns.len(), false)?;
         let skeletons = StoredColumn {
             variable_bytes_max: usize::MAX,
-            values: Box::new(TextList::open(&patterns, &ids, streams, &|| Ok(Vec::new()))?).into(),
-            patterns: Box::new(patterns).into(),
+            values: Arc::new(TextList::open(&patterns, &ids, streams, &|| Ok(Vec::new()))?).into(),
+            patterns: Arc::new(patterns).into(),
             pattern_ids: ids.into(),
             codes: Vec::from_iter(0..rows as u16).into(),
             ..StoredColumn::default()
@@ -264,16 +267,6 @@ impl ChunkBodies {
 
     /// Replaces the contents of `out` with the exact body of a row.
     pub fn read(&self, row: usize, out: &mut Vec<u8>) -> Result<(), DecodeError> {
-        self.read_with(row, |_| true, out)
-    }
-
-    /// Like [`read`](Self::read), but replaces only the markers whose number `is_wanted` accepts.
-    pub(super) fn read_with(
-        &self,
-        row: usize,
-        is_wanted: impl Fn(usize) -> bool,
-        out: &mut Vec<u8>,
-    ) -> Result<(), DecodeError> {
         if row >= self.len() {
             return Err(corrupt("a row number is out of range"));
         }
@@ -282,14 +275,12 @@ impl ChunkBodies {
         self.skeletons()?.append(row, out);
         // The line is assembled behind its skeleton, which is then removed.
         let (length, mut copied) = (out.len(), 0);
-        for (number, (column, _)) in self.marked_fields(row).enumerate() {
+        for (column, _) in self.marked_fields(row) {
             let marker = copied
                 + memchr::memchr(VALUE_MARKER, &out[copied..length])
                     .ok_or(corrupt("a skeleton has too few markers"))?;
             out.extend_from_within(copied..marker);
-            if !is_wanted(number) {
-                out.push(VALUE_MARKER);
-            } else if out.len() <= ROWS_BYTES_MAX {
+            if out.len() <= ROWS_BYTES_MAX {
                 match self.column(Some(column.number)).distinct {
                     1 => self.values(Some(column.number))?.append(0, out),
                     _ => column.values()?.append(row, out),
@@ -327,11 +318,64 @@ impl ChunkBodies {
         number.map_or(&self.skeletons, |number| &self.columns[usize::from(number)])
     }
 
+    /// Whether all variables of a column are ASCII. It decodes only the stream that can have others.
+    pub(super) fn has_ascii_variables(&self, number: Option<u16>) -> Result<bool, DecodeError> {
+        let column = self.column(number);
+        let check = || match column.values.get() {
+            Some(values) => Ok(values.text_stream().is_ascii()),
+            None => Ok(self.piece(&column.pieces[1 + STREAMS])?.is_ascii()),
+        };
+        decoded(&column.has_ascii_variables, check).copied()
+    }
+
+    /// Returns a copy of the parts that are decoded here or in an earlier copy of this chunk, and its size.
+    /// Reading any other part of the copy fails.
+    pub(super) fn decoded_parts(&self, earlier: Option<&Self>) -> (Self, usize) {
+        fn either<T: Clone>(own: &OnceLock<T>, other: &OnceLock<T>) -> OnceLock<T> {
+            if own.get().is_some() { own.clone() } else { other.clone() }
+        }
+        let mut bytes = size_of::<Self>() + size_of_val(&*self.layout_ids);
+        bytes +=
+            self.layouts.iter().map(|layout| size_of_val(layout) + size_of_val(&**layout)).sum::<usize>();
+        let mut copy = |number: Option<u16>| {
+            let (own, other) = (self.column(number), earlier.unwrap_or(self).column(number));
+            let copy = StoredColumn {
+                patterns: either(&own.patterns, &other.patterns),
+                pattern_ids: either(&own.pattern_ids, &other.pattern_ids),
+                values: either(&own.values, &other.values),
+                codes: either(&own.codes, &other.codes),
+                has_ascii_variables: either(&own.has_ascii_variables, &other.has_ascii_variables),
+                variable_bytes_max: own.variable_bytes_max,
+                ..StoredColumn::default()
+            };
+            let numbers = [&copy.pattern_ids, &copy.codes].into_iter().filter_map(OnceLock::get);
+            bytes += size_of::<StoredColumn>()
+                + numbers.map(|numbers| size_of_val(&**numbers)).sum::<usize>()
+                + copy.patterns.get().map_or(0, |patterns| patterns.memory_bytes())
+                + copy.values.get().map_or(0, |values| values.memory_bytes());
+            copy
+        };
+        let parts = Self {
+            layouts: self.layouts.clone(),
+            layout_ids: self.layout_ids.clone(),
+            skeletons: copy(None),
+            columns: (0..self.columns.len() as u16).map(Some).map(copy).collect(),
+            is_partial_copy: true,
+            ..Self::default()
+        };
+        (parts, bytes)
+    }
+
+    const fn check_has_pieces(&self) -> Result<(), DecodeError> {
+        if self.is_partial_copy { Err(corrupt("a copy lacks a column")) } else { Ok(()) }
+    }
+
     const fn has_typed_values(&self) -> bool {
         self.flags & HAS_TYPED_VALUES != 0
     }
 
     fn piece(&self, piece: &Piece) -> Result<Vec<u8>, DecodeError> {
+        self.check_has_pieces()?;
         let (start, length) = (piece.start as usize, piece.code as usize >> 1);
         match piece.code & 1 {
             1 => decompress(BLOCK, &self.blocks[start..][..length]),
@@ -350,7 +394,7 @@ impl ChunkBodies {
             piece if self.has_typed_values() => PatternList::open_front_coded(&piece, column.distinct),
             piece => PatternList::open(piece, column.distinct),
         };
-        Ok(decoded(&column.patterns, || open().map(Box::new))?)
+        Ok(decoded(&column.patterns, || open().map(Arc::new))?)
     }
 
     fn pattern_ids(&self, number: Option<u16>) -> Result<&Vec<u16>, DecodeError> {
@@ -376,7 +420,7 @@ impl ChunkBodies {
     }
 
     #[inline(never)]
-    fn decode_values(&self, number: Option<u16>) -> Result<Box<TextList>, DecodeError> {
+    fn decode_values(&self, number: Option<u16>) -> Result<Arc<TextList>, DecodeError> {
         let mut streams = [const { Vec::new() }; STREAMS - 1];
         for (stream, piece) in streams.iter_mut().zip(&self.column(number).pieces[3..]) {
             *stream = self.piece(piece)?;
@@ -391,11 +435,12 @@ impl ChunkBodies {
             }
             Ok(times)
         };
-        TextList::open(self.patterns(number)?, self.pattern_ids(number)?, streams, &times).map(Box::new)
+        TextList::open(self.patterns(number)?, self.pattern_ids(number)?, streams, &times).map(Arc::new)
     }
 
     #[inline(never)]
     fn decode_codes(&self, number: Option<u16>) -> Result<Vec<u16>, DecodeError> {
+        self.check_has_pieces()?;
         let column = self.column(number);
         let has_value = |layout: &RowLayout| {
             number.is_none_or(|number| {

@@ -17,7 +17,7 @@ use siltstone_core::bitmap::Block;
 const ACCESS: &str =
     r#"10.0.0.1 - bob [10/Oct/2020:13:55:36 +0000] "GET /a?b=7 HTTP/1.1" 200 7 "-" "curl/8 a=1" b=2"#;
 
-fn line() -> impl Strategy<Value = Vec<u8>> {
+pub(super) fn line() -> impl Strategy<Value = Vec<u8>> {
     let value = || {
         prop_oneof![
             4 => "-?[0-9]{1,3}(\\.[0-9])?|0[0-9]{3}|[0-9]{19,22}|true|null|1e\\+?2",
@@ -94,7 +94,7 @@ fn times_near_their_timestamps_take_less_than_a_byte() {
     assert!(block_of(&timed_lines(1000)).len() < 1000);
 }
 
-fn rows_of(lines: &[Vec<u8>]) -> Rows {
+pub(super) fn rows_of(lines: &[Vec<u8>]) -> Rows {
     let rows = build(&lines.iter().map(|line| Sample::of_body(line)).collect::<Vec<_>>());
     Rows { timestamps_ns: (0..lines.len()).map(time_ns).collect(), ..rows }
 }
@@ -144,6 +144,8 @@ fn read_all(bodies: &ChunkBodies) -> Result<(), DecodeError> {
         }
     }
     let _ = bodies.field("a");
+    let _ = bodies.rows_with_phrase(&["a", "7"].map(String::from), &Block::FULL);
+    let _ = bodies.line_lengths();
     let _ = bodies.count_variables(b"17");
     bodies
         .skeleton_patterns()
@@ -216,22 +218,38 @@ proptest! {
     #[test]
     fn a_substring_search_finds_the_same_rows_as_a_scan(
         mut lines in lines(),
-        cuts in prop::collection::vec((any::<[Index; 2]>(), prop_oneof![1..6_usize, 1..40_usize]), 12),
+        cuts in prop::collection::vec((any::<[Index; 2]>(), prop_oneof![1..6_usize, 1..40_usize, 60..70_usize]), 12),
     ) {
         lines.extend((0..5).map(|row| format!("a=\u{212a}{row}\u{17f} b=k{row}S 1.1.1.{row}").into_bytes()));
+        // Long substrings of these differ only near their end.
+        lines.extend((0..4).map(|row| format!("{} b={row} {}", "a=tea ".repeat(11), "c=pot ".repeat(9)).into()));
         let stored = [StorageVersion::V1, StorageVersion::V2, StorageVersion::V3]
             .map(|version| Opened::new(&pack_of(&[rows_of(&lines)], version)).stored(0));
         for (([line, start], length), ignores_case) in cuts.into_iter().zip([false, true].repeat(6)) {
             let line = line.get(&lines);
             let text = Vec::from_iter(line.iter().copied().skip(start.index(line.len() + 1)).take(length));
             let substring = super::Substring::new(&text, ignores_case);
-            let has_text = |row: &u16| substring.is_in(&lines[usize::from(*row)], &mut Vec::new());
+            let fold = |text: &[u8]| match ignores_case {
+                true => super::fold_case(text, &mut Vec::new()).to_vec(),
+                false => text.to_vec(),
+            };
+            let has_text =
+                |row: &u16| memchr::memmem::find(&fold(&lines[usize::from(*row)]), &fold(&text)).is_some();
             let wanted = Vec::from_iter((0..lines.len() as u16).filter(has_text));
             for chunk in &stored {
                 let found = chunk.bodies().unwrap().rows_containing(&substring, &Block::FULL).unwrap();
                 prop_assert_eq!(chunk.bodies().unwrap().rows_containing(&substring, &found), Ok(found));
                 prop_assert_eq!(&Vec::from_iter(&found), &wanted, "{}", text.escape_ascii());
             }
+        }
+    }
+
+    #[test]
+    fn line_lengths_are_those_of_the_text(lines in lines()) {
+        let wanted = Vec::from_iter(lines.iter().map(|line| String::from_utf8_lossy(line).len() as u32));
+        for version in [StorageVersion::V1, StorageVersion::V2, StorageVersion::V3] {
+            let stored = Opened::new(&pack_of(&[rows_of(&lines)], version)).stored(0);
+            prop_assert_eq!(&stored.bodies().unwrap().line_lengths().unwrap(), &wanted);
         }
     }
 

@@ -1,10 +1,12 @@
 //! Searches the bodies of a chunk column by column, without assembling their lines.
 
 use super::bodies::ChunkBodies;
-use super::substring::Substring;
+use super::error::corrupt;
+use super::substring::{CrossingSearch, Substring};
 use super::texts::{TextList, VariableSearch};
+use super::windows::RowMatches;
+use crate::rows::ROWS_BYTES_MAX;
 use crate::wire::DecodeError;
-use rustc_hash::FxHashMap;
 use siltstone_core::bitmap::Block;
 
 impl ChunkBodies {
@@ -45,97 +47,69 @@ impl ChunkBodies {
 
     /// Returns the rows whose body contains a substring. Rows outside `wanted` may be omitted.
     pub fn rows_containing(&self, substring: &Substring, wanted: &Block) -> Result<Block, DecodeError> {
-        let wanted = wanted.iter().map(usize::from).take_while(|row| *row < self.len());
-        if substring.needs_lines() {
-            let (mut rows, mut line, mut folded) = (Block::EMPTY, Vec::new(), Vec::new());
-            for row in wanted {
-                self.read(row, &mut line)?;
-                if substring.is_in(&line, &mut folded) {
-                    rows.insert(row as u16);
+        let RowMatches { found, undecided } = match substring.needs_lines() {
+            true => RowMatches { found: Block::EMPTY, undecided: *wanted },
+            false => self.search_columns(substring, wanted)?,
+        };
+        let [mut rows, possible] =
+            if substring.is_long() { [Block::EMPTY, found] } else { [found, Block::EMPTY] };
+        let (mut line, mut folded) = (Vec::new(), Vec::new());
+        for row in undecided.iter().chain(possible.iter().filter(|row| wanted.contains(*row))) {
+            if usize::from(row) < self.len() && !rows.contains(row) {
+                self.read(row.into(), &mut line)?;
+                if substring.is_in_line(&line, &mut folded) {
+                    rows.insert(row);
                 }
             }
-            return Ok(rows);
         }
+        Ok(rows)
+    }
+
+    fn search_columns(&self, substring: &Substring, wanted: &Block) -> Result<RowMatches, DecodeError> {
+        let mut search = CrossingSearch { substring, folded: Vec::new() };
+        let mut matches = match substring.is_one_run() {
+            true => RowMatches::default(),
+            false => self.search_windows(&mut search, substring.len(), wanted)?,
+        };
         let fits = self.columns_with(|place| substring.fits_in(place));
-        let mut rows = self.rows_with(&|column| {
-            let is_possible = column.is_none_or(|number| fits[usize::from(number)])
-                && substring.fits_in_patterns(self.column(column).variable_bytes_max, || {
-                    Ok(&self.patterns(column)?.bytes)
-                })?;
-            Ok(if is_possible { self.values(column)?.containing(substring) } else { Block::EMPTY })
-        })?;
-        if !substring.is_one_run() {
-            self.add_crossing(substring, wanted, &mut rows)?;
-        }
-        Ok(rows)
-    }
-
-    /// Returns the rows with one of the values that `find` selects in each field and in the skeletons.
-    fn rows_with(&self, find: &ValueFinder<'_>) -> Result<Block, DecodeError> {
-        let mut rows = Block::EMPTY;
-        for column in self.all_columns() {
-            let found = find(column)?;
-            if !found.is_empty() {
-                let values = self.decode(column)?;
-                (0..self.len())
-                    .filter(|row| values.code(*row).is_some_and(|code| found.contains(code as u16)))
-                    .for_each(|row| rows.insert(row as u16));
-            }
-        }
-        Ok(rows)
-    }
-
-    /// Adds the rows with a match that is partly in the skeleton and partly in values.
-    fn add_crossing(
-        &self,
-        substring: &Substring,
-        wanted: impl Iterator<Item = usize>,
-        rows: &mut Block,
-    ) -> Result<(), DecodeError> {
-        let patterns = self.skeleton_patterns()?;
-        let (mut line, mut folded) = (Vec::new(), Vec::new());
-        let mut crossed = vec![(None, Vec::new(), None); patterns.count()];
-        let mut known = FxHashMap::default();
-        for row in wanted {
-            let layout = &self.layout_ids()[row];
-            let (of_layout, markers, only) = &mut crossed[usize::from(patterns.id(row))];
-            if of_layout.replace(layout) != Some(layout) {
-                let pattern = substring.fold(patterns.get(patterns.id(row)), &mut folded);
-                *markers =
-                    substring.crossed_markers(pattern, self.marked_fields(row).map(|(_, place)| place));
-                let field = markers
-                    .first()
-                    .filter(|_| markers.len() == 1)
-                    .and_then(|marker| self.marked_fields(row).nth(*marker));
-                *only = match field {
-                    Some((column, _)) => Some([self.skeletons()?, column.values()?]),
-                    None => None,
-                };
-            }
-            if markers.is_empty() {
+        for column in self.all_columns().filter(|column| column.is_none_or(|at| fits[usize::from(at)])) {
+            let patterns = || Ok(&*self.patterns(column)?.bytes);
+            if !substring.fits_in_patterns(self.column(column).variable_bytes_max, patterns)? {
                 continue;
             }
-            // Many rows share a skeleton and one value, as in `"status":404`.
-            let key = only.map(|columns| {
-                columns
-                    .iter()
-                    .fold(usize::from(*layout), |key, values| key << 16 | values.code(row).unwrap_or(0))
-            });
-            let is_match = if let Some(is_match) = key.and_then(|key| known.get(&key)) {
-                *is_match
-            } else {
-                self.read_with(row, |marker| markers.binary_search(&marker).is_ok(), &mut line)?;
-                let is_match = substring.is_in(&line, &mut folded);
-                known.extend(key.map(|key| (key, is_match)));
-                is_match
-            };
-            if is_match {
-                rows.insert(row as u16);
+            let found = self.values(column)?.containing(substring);
+            // Codes follow the order of first occurrence, so a range of them excludes most rows.
+            let Some((first, last)) = found.bounds() else { continue };
+            let codes = self.codes(column)?;
+            for row in &Block::matching(codes, |code| code.wrapping_sub(first) <= last - first) {
+                if found.contains(codes[usize::from(row)]) {
+                    matches.found.insert(row);
+                }
             }
         }
-        Ok(())
+        Ok(matches)
+    }
+
+    /// Returns the length of each row's body, with invalid UTF-8 replaced.
+    pub fn line_lengths(&self) -> Result<Vec<u32>, DecodeError> {
+        let (mut lengths, mut text) = (vec![0_u32; self.len()], Vec::new());
+        for column in self.all_columns() {
+            let values = self.values(column)?;
+            let mut of_values = Vec::with_capacity(values.len());
+            for code in 0..values.len() {
+                text.clear();
+                values.append(code, &mut text);
+                if text.len() > ROWS_BYTES_MAX {
+                    return Err(corrupt("a value is too long"));
+                }
+                let length = if text.is_ascii() { text.len() } else { String::from_utf8_lossy(&text).len() };
+                // A value replaces a marker.
+                of_values.push((length as u32).wrapping_sub(column.is_some().into()));
+            }
+            for (length, code) in lengths.iter_mut().zip(self.codes(column)?) {
+                *length = length.wrapping_add(of_values.get(usize::from(*code)).copied().unwrap_or(0));
+            }
+        }
+        Ok(lengths)
     }
 }
-
-/// Selects distinct values of a column.
-type ValueFinder<'a> = dyn Fn(Option<u16>) -> Result<Block, DecodeError> + 'a;

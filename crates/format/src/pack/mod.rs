@@ -23,10 +23,12 @@ mod layout;
 mod meta;
 mod pattern_list;
 mod patterns;
+mod phrase;
 mod reader;
 mod row_pages;
 mod row_records;
 mod row_slots;
+mod searched;
 mod shape;
 mod slots;
 mod streams;
@@ -35,6 +37,7 @@ mod text_writer;
 mod texts;
 mod vector_layout;
 mod vectors;
+mod windows;
 mod writer;
 
 pub use bodies::{ChunkBodies, ColumnPatterns, ColumnValues, FieldColumn, FieldStorage};
@@ -45,9 +48,11 @@ pub use layout::{NumberBounds, VALUE_MARKER, ValuePlace};
 pub use patterns::PackPatterns;
 pub use reader::PackReader;
 pub use row_slots::{RowSlot, SlotLayout};
+pub use searched::SearchedColumns;
 pub use substring::{Substring, fold_case};
 pub use texts::VariableSearch;
 pub use vector_layout::VectorLayout;
+pub use windows::RowMatches;
 pub use writer::{PackBytes, PackWriter};
 
 /// The version written for storage version 1 if no row has vectors.
@@ -68,3 +73,6 @@ mod tests;
 
 #[cfg(test)]
 mod bodies_test;
+
+#[cfg(test)]
+mod phrase_test;

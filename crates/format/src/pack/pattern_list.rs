@@ -73,6 +73,10 @@ impl PatternList {
         Ok(Self { bytes: bytes.into(), spans })
     }
 
+    pub(super) const fn memory_bytes(&self) -> usize {
+        size_of::<Self>() + self.bytes.len() + self.spans.capacity() * size_of::<Span>()
+    }
+
     pub(super) const fn len(&self) -> usize {
         self.spans.len()
     }

@@ -1,21 +1,24 @@
 //! The places that a substring can have in patterns, which show the few variables and values to compare.
 
 use super::layout::{VALUE_MARKER, ValuePlace};
+use super::windows::{Aligner, MarkedField, UNITS_MAX, UnitCount, WindowSearch};
 use crate::wire::DecodeError;
 use memchr::memmem::Finder;
 use siltstone_core::pattern::{ESCAPE_BYTE, SLOT_BYTE, is_run, slot_count};
 
-/// Placing a substring takes quadratic time, so a longer one is searched in assembled lines.
-const PLACED_BYTES_MAX: usize = 256;
-
 /// A substring to search for.
 pub struct Substring {
+    /// Its first [`UNITS_MAX`] bytes, which are searched in columns.
     finder: Finder<'static>,
+    /// All bytes if it has more. They are searched in the lines that have the first.
+    whole: Option<Finder<'static>>,
     ignores_case: bool,
     /// The pattern of every text that contains it has one of these. Empty if patterns cannot decide.
     pub(super) shapes: Vec<SubstringShape>,
-    /// Its bytes, and those that stand for any text in a pattern.
-    has_byte: [bool; 256],
+    /// The positions that each byte of a pattern may have.
+    of_bytes: [u64; 256],
+    /// The same for a value in each place.
+    of_places: [u64; ValuePlace::ALL.len()],
 }
 
 /// A substring with some of its runs replaced by slots.
@@ -38,17 +41,28 @@ impl Substring {
     pub fn new(text: &[u8], ignores_case: bool) -> Self {
         let mut folded = Vec::new();
         let text = if ignores_case { fold_case(text, &mut folded) } else { text };
+        let whole = (text.len() > UNITS_MAX).then(|| Finder::new(text).into_owned());
+        let text = &text[..text.len().min(UNITS_MAX)];
         let mut shapes = Vec::new();
-        if text.len() <= PLACED_BYTES_MAX && !text.iter().copied().any(is_reserved) {
+        if !text.iter().copied().any(is_reserved) {
             for ends in [[false, false], [true, false], [false, true], [true, true]] {
                 shapes.push(SubstringShape::new(text, ends));
             }
             shapes.sort_by(|left, right| left.finder.needle().cmp(right.finder.needle()));
             shapes.dedup_by(|left, right| left.finder.needle() == right.finder.needle());
         }
-        let mut has_byte = std::array::from_fn(|byte| is_reserved(byte as u8));
-        text.iter().for_each(|byte| has_byte[usize::from(*byte)] = true);
-        Self { finder: Finder::new(text).into_owned(), ignores_case, shapes, has_byte }
+        let units = |accepts: &dyn Fn(usize) -> bool| {
+            (0..text.len()).rfold(0, |units, at| units << 1 | u64::from(accepts(at)))
+        };
+        let mut of_bytes = [0; 256];
+        (0..).zip(text).for_each(|(at, byte)| of_bytes[usize::from(*byte)] |= 1 << at);
+        of_bytes[usize::from(SLOT_BYTE)] = units(&|at| is_run(text[at]));
+        let of_places = ValuePlace::ALL.map(|place| units(&|at| may_have(place, text, at)));
+        Self { finder: Finder::new(text).into_owned(), whole, ignores_case, shapes, of_bytes, of_places }
+    }
+
+    pub(super) fn len(&self) -> usize {
+        self.finder.needle().len()
     }
 
     /// Whether a search must assemble the lines.
@@ -61,6 +75,16 @@ impl Substring {
         if self.ignores_case { fold_case(text, buffer) } else { text }
     }
 
+    /// Whether columns show only that a line has its first bytes.
+    pub(super) const fn is_long(&self) -> bool {
+        self.whole.is_some()
+    }
+
+    pub(super) fn is_in_line(&self, line: &[u8], buffer: &mut Vec<u8>) -> bool {
+        self.whole.as_ref().unwrap_or(&self.finder).find(self.fold(line, buffer)).is_some()
+    }
+
+    /// Whether a text has its first bytes.
     pub(super) fn is_in(&self, text: &[u8], buffer: &mut Vec<u8>) -> bool {
         self.finder.find(self.fold(text, buffer)).is_some()
     }
@@ -72,7 +96,7 @@ impl Substring {
 
     /// Whether a value in a place can contain it.
     pub(super) fn fits_in(&self, place: ValuePlace) -> bool {
-        value_length(self.finder.needle(), place) == self.finder.needle().len()
+        (0..self.len()).all(|at| may_have(place, self.finder.needle(), at))
     }
 
     /// Whether it can be within a text that has one of some concatenated patterns.
@@ -89,28 +113,40 @@ impl Substring {
         let patterns = if shapes.peek().is_some() { self.fold(patterns()?, &mut buffer) } else { &[] };
         Ok(shapes.any(|shape| shape.finder.find(patterns).is_some()))
     }
+}
 
-    /// Returns the numbers of the markers in a skeleton's folded pattern where a match may be partly in the
-    /// value and partly outside it.
-    pub(super) fn crossed_markers(
-        &self,
-        pattern: &[u8],
-        places: impl Iterator<Item = ValuePlace>,
-    ) -> Vec<usize> {
-        let text = self.finder.needle();
-        let has = |byte: Option<&u8>| byte.is_some_and(|byte| self.has_byte[usize::from(*byte)]);
-        let is_crossed = |(place, at): (ValuePlace, usize)| {
-            let (before, after) = (&pattern[..at], &pattern[at + 1..]);
-            let has_end = |start: usize| {
-                (start + 1..=start + value_length(&text[start..], place))
-                    .any(|end| end - start < text.len() && may_continue(after.iter(), text[end..].iter()))
-            };
-            let is_start = |start: &usize| may_continue(before.iter().rev(), text[..*start].iter().rev());
-            (has(after.first()) && has_end(0))
-                || (has(before.last()) && (1..text.len()).filter(is_start).any(has_end))
-        };
-        let markers = places.zip(memchr::memchr_iter(VALUE_MARKER, pattern)).enumerate();
-        markers.filter(|(_, at)| is_crossed(*at)).map(|(number, _)| number).collect()
+/// A search for the matches that are partly in a value and partly outside it.
+pub(super) struct CrossingSearch<'a> {
+    pub(super) substring: &'a Substring,
+    pub(super) folded: Vec<u8>,
+}
+
+impl WindowSearch for CrossingSearch<'_> {
+    const ONLY_CROSSING: bool = true;
+
+    fn align<'p>(
+        &'p mut self,
+        pattern: &'p [u8],
+        fields: &[MarkedField<'_>],
+        aligner: &mut Aligner,
+    ) -> Result<Option<&'p [u8]>, DecodeError> {
+        let Substring { of_bytes, of_places, .. } = self.substring;
+        let pattern = self.substring.fold(pattern, &mut self.folded);
+        let mut of_fields = fields.iter().map(|(_, place)| of_places[*place as usize]);
+        for (at, byte) in pattern.iter().enumerate() {
+            match *byte {
+                VALUE_MARKER => {
+                    aligner.push(at..at + 1, UnitCount::AtLeastOne, of_fields.next().unwrap_or(0))
+                }
+                SLOT_BYTE => aligner.push(at..at + 1, UnitCount::AtLeastOne, of_bytes[usize::from(*byte)]),
+                _ => aligner.push(at..at + 1, UnitCount::One, of_bytes[usize::from(*byte)]),
+            }
+        }
+        Ok(Some(pattern))
+    }
+
+    fn is_in(&mut self, text: &[u8]) -> bool {
+        self.substring.is_in(text, &mut self.folded)
     }
 }
 
@@ -162,26 +198,16 @@ const fn is_reserved(byte: u8) -> bool {
     matches!(byte, ESCAPE_BYTE | SLOT_BYTE | VALUE_MARKER)
 }
 
-/// Returns the length of the longest prefix that a value in a column can contain.
-fn value_length(text: &[u8], place: ValuePlace) -> usize {
-    let is_excluded = |byte: &u8| match place {
-        ValuePlace::Compound | ValuePlace::JsonBare => {
-            !is_run(*byte) && !matches!(byte, b'-' | b':' | b'.' | b',')
+/// Whether a value in a column can have one byte of a text, if the text is a part of the value's line.
+fn may_have(place: ValuePlace, text: &[u8], at: usize) -> bool {
+    match (place, text[at]) {
+        (ValuePlace::Compound | ValuePlace::JsonBare, byte) => {
+            is_run(byte) || matches!(byte, b'-' | b':' | b'.' | b',')
         }
-        _ => *byte < b' ' || (matches!(byte, b'"' | b'\\') && !place.has_quotes()),
-    };
-    text.iter().position(is_excluded).unwrap_or(text.len())
-}
-
-/// Whether a pattern continues with a text, up to its next slot or marker.
-fn may_continue<'a>(mut pattern: impl Iterator<Item = &'a u8>, text: impl Iterator<Item = &'a u8>) -> bool {
-    for byte in text {
-        match pattern.next() {
-            Some(other) if other == byte => {}
-            other => return other.copied().is_some_and(is_reserved),
-        }
+        (ValuePlace::JsonEscaped, b'"') => text[..at].last().is_none_or(|before| *before == b'\\'),
+        (_, b'"' | b'\\') => place.has_quotes(),
+        (_, byte) => byte >= b' ',
     }
-    true
 }
 
 /// Folds ASCII letters to lowercase, along with the two Unicode characters that fold to them: `ſ` and the

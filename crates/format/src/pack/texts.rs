@@ -57,10 +57,16 @@ impl TextList {
     ) -> Result<Self, DecodeError> {
         let [heads, planes, distinct, hex, lengths, text] = streams;
         let (mut list, mut counts) = (Self::default(), vec![0_u16; patterns.len()]);
-        list.places.extend(ids.iter().map(|id| {
-            counts[usize::from(*id)] += 1;
-            (*id, counts[usize::from(*id)] - 1)
-        }));
+        if let [count] = &mut counts[..] {
+            // This avoids a store-to-load dependency on the only counter.
+            *count = ids.len() as u16;
+            list.places.extend((0..*count).map(|rank| (0, rank)));
+        } else {
+            list.places.extend(ids.iter().map(|id| {
+                counts[usize::from(*id)] += 1;
+                (*id, counts[usize::from(*id)] - 1)
+            }));
+        }
         let streams = SlotStreams { planes, distinct, hex, text, ..SlotStreams::default() };
         let mut reader =
             SlotReader::new(WireReader::new(BLOCK, &heads), WireReader::new(BLOCK, &lengths), streams);
@@ -73,8 +79,9 @@ impl TextList {
                 ListPattern { bytes: *bytes, steps: Span::default(), first: list.slots.len(), slots, texts };
             if pattern.has_columns() {
                 let own_times = || {
-                    let times = times.as_ref().map_err(Clone::clone)?.iter().zip(ids);
-                    Ok(times.filter_map(|(time, of)| (*of == id).then_some(*time)).collect())
+                    let times = times.as_ref().map_err(Clone::clone)?;
+                    let own = Block::matching(ids, |of| of == id);
+                    Ok(own.iter().filter_map(|text| times.get(usize::from(text)).copied()).collect())
                 };
                 for _ in 0..slots {
                     let slot = reader.column(texts, &list.slots[pattern.first..], &own_times)?;
@@ -127,6 +134,22 @@ impl TextList {
 
     pub(super) fn len(&self) -> usize {
         self.places.len()
+    }
+
+    /// Returns the stream that has all variables except numbers.
+    pub(super) fn text_stream(&self) -> &[u8] {
+        &self.streams.text
+    }
+
+    /// Returns its memory without the bytes of the patterns, which it shares with their list.
+    pub(super) fn memory_bytes(&self) -> usize {
+        const fn bytes<T>(items: &Vec<T>) -> usize {
+            items.capacity() * size_of::<T>()
+        }
+        let SlotStreams { planes, distinct, hex, text, numbers, spans } = &self.streams;
+        let streams = [planes, distinct, hex, text, &self.literals].map(bytes).iter().sum::<usize>();
+        let tables = bytes(&self.patterns) + bytes(&self.steps) + bytes(&self.slots) + bytes(&self.places);
+        size_of::<Self>() + streams + tables + bytes(numbers) + bytes(spans)
     }
 
     /// Appends a text. It is cut short once `out` exceeds the size of a block of rows, because slots that

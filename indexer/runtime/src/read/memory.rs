@@ -356,7 +356,9 @@ impl MemoryCache {
         let usage = Arc::clone(&self.usage[key.kind() as usize]);
         usage.bytes.fetch_add(bytes, Ordering::Relaxed);
         let item = Arc::new(CacheItem { value, bytes, usage });
-        if matches!(key, CacheKey::Chunk(.., ChunkForm::Stored)) {
+        if matches!(key, CacheKey::Chunk(.., ChunkForm::Stored))
+            || matches!(key, CacheKey::OfSegment(_, key) if key.is_chunk_data())
+        {
             let mut chunks = self.stored_chunks.lock();
             chunks.added.push_back((key.clone(), Arc::downgrade(&item), bytes));
             chunks.bytes += bytes;

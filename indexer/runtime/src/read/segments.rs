@@ -330,6 +330,10 @@ impl SegmentSource for StoredSegment {
         self.segments.memory.get_or_load(&CacheKey::OfSegment(self.place.id, key), load)
     }
 
+    fn replace(&self, key: SegmentKey, value: CachedValue, bytes: usize) {
+        self.segments.memory.replace(CacheKey::OfSegment(self.place.id, key), value, bytes);
+    }
+
     fn has_room_for_index(&self) -> bool {
         self.segments.memory.has_room_for_token_index()
     }

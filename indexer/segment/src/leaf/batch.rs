@@ -30,6 +30,8 @@ pub enum StoredColumn {
     InBody(String),
     /// The hash of the body's pattern.
     Pattern,
+    /// The length of the body in bytes with invalid UTF-8 replaced, as a number without text.
+    LineLength,
 }
 
 /// One of several equal parts of a leaf's chunks, so that threads can share a large leaf.

@@ -10,6 +10,7 @@ use super::{Evaluator, MatchSet, PatternSet, RowRestriction};
 use crate::column::union;
 use crate::dictionary::RowsRef;
 use crate::error::SegmentError;
+use crate::key;
 use crate::postings::TokenRows;
 use crate::source::Derived;
 use siltstone_core::bitmap::{Block, RowSetBuilder};
@@ -59,7 +60,10 @@ impl<'e> Evaluator<'_> {
             let mut with_tokens = chunks.clone();
             let runs = text.split(|character: char| !character.is_ascii_alphanumeric());
             self.retain_with_tokens(&mut with_tokens, runs.filter(|run| !run.is_empty()))?;
-            let escaped = self.context_patterns()?;
+            let escaped = match self.may_have_escaped(text)? {
+                true => self.context_patterns()?,
+                false => Arc::new(PatternSet::empty(self.reader.patterns.len())),
+            };
             chunks.retain(|chunk| {
                 with_tokens.binary_search(chunk).is_ok()
                     || self.is_wanted(*chunk, RowRestriction::Patterns(&escaped))
@@ -76,6 +80,29 @@ impl<'e> Evaluator<'_> {
         }
         let rows = (found.rows + rows).min(self.reader.row_count());
         Ok(Node { expr, kind: NodeKind::Or(vec![found, in_body]), rows, is_exact: false })
+    }
+
+    /// Whether a line may have a character of an ASCII text as a numeric escape. Version 4 has a key for the
+    /// run of each escape.
+    fn may_have_escaped(&self, text: &str) -> Result<bool, SegmentError> {
+        if !self.reader.is_masked() {
+            return Ok(true);
+        }
+        let is_escaped = self.reader.segment.file.cached(Derived::EscapedBytes, || {
+            let mut is_escaped = [false; 256];
+            for kind in [key::RUN, key::TEXT] {
+                let prefix = [kind, b'u', b'0', b'0'];
+                let mut keys = self.reader.dictionary.from(&prefix)?;
+                while let Some(rest) = keys.next()?.and_then(|(key, _)| key.strip_prefix(&prefix)) {
+                    let digits = rest.get(..2).and_then(|digits| str::from_utf8(digits).ok());
+                    if let Some(byte) = digits.and_then(|digits| u8::from_str_radix(digits, 16).ok()) {
+                        is_escaped[usize::from(byte)] = true;
+                    }
+                }
+            }
+            Ok((is_escaped, size_of_val(&is_escaped)))
+        })?;
+        Ok(text.bytes().any(|byte| is_escaped[usize::from(byte)]))
     }
 
     /// Returns the chunks that may have a field with this name, ascending.

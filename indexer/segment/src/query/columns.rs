@@ -7,7 +7,7 @@ use crate::dictionary::{KeyEntry, RowsRef};
 use crate::error::SegmentError;
 use crate::extract::{BodyExtractor, ExtractedColumns, extract};
 use crate::fetch::ChunkAccess;
-use crate::field_column::stored_field_column;
+use crate::field_column::{length_column, stored_field_column};
 use crate::key;
 use crate::layout::BURNED;
 use crate::leaf::StoredColumn;
@@ -19,7 +19,7 @@ use siltstone_core::address::CHUNK_ROWS_BITS;
 use siltstone_core::bitmap::Block;
 use siltstone_core::pattern::PatternHash;
 use siltstone_core::{CHUNK_ROWS_MAX, Value};
-use siltstone_format::pack::{FieldStorage, NumberBounds, StoredChunk};
+use siltstone_format::pack::{ChunkBodies, FieldStorage, NumberBounds, StoredChunk};
 use siltstone_query::Field;
 use std::cell::RefCell;
 use std::collections::hash_map::Entry;
@@ -55,6 +55,7 @@ enum OpenedColumn<'a> {
     /// The name, and the chunks that may have the field.
     InBody(Arc<str>, Arc<Vec<u32>>),
     Patterns(HashTexts),
+    LineLengths,
 }
 
 /// The hashes of patterns as text, by pattern number. Most patterns occur in many chunks.
@@ -113,6 +114,17 @@ impl<'a> SegmentColumns<'a> {
                 Arc::new(evaluator.posted_column(values, [nan, others], ordinal, matches)?)
             }
             OpenedColumn::Patterns(hashes) => Arc::new(evaluator.pattern_column(ordinal, hashes)?),
+            OpenedColumn::LineLengths => self.line_lengths(ordinal)?,
+        })
+    }
+
+    fn line_lengths(&self, ordinal: u32) -> Result<Arc<Column>, SegmentError> {
+        self.evaluator.reader.segment.file.cached(Derived::LineLengths(ordinal), || {
+            let stored = self.stored(ordinal)?;
+            let lengths = stored.bodies().and_then(ChunkBodies::line_lengths);
+            let column = length_column(lengths.map_err(SegmentError::of_chunk(stored.entry().chunk))?);
+            let bytes = column.memory_bytes();
+            Ok((column, bytes))
         })
     }
 
@@ -165,6 +177,7 @@ impl<'a> SegmentColumns<'a> {
             StoredColumn::Severity => vec![key::SEVERITY],
             StoredColumn::Attribute(name) => key::attribute(name),
             StoredColumn::Pattern => return Ok(OpenedColumn::Patterns(HashTexts::default())),
+            StoredColumn::LineLength => return Ok(OpenedColumn::LineLengths),
             StoredColumn::InBody(name) => {
                 let name: Arc<str> = name.as_str().into();
                 let named = self.evaluator.chunks_with_name(&name)?;

@@ -1,8 +1,8 @@
 //! Phrases in segments without positions. If a pattern's words contain the phrase, all its rows match. The
-//! other rows are read if they have all its tokens, and one of them in a slot.
+//! other rows are searched if they have all its tokens, and one of them in a slot.
 
 use super::candidates::Candidates;
-use super::hot_chunks::LINE_COST;
+use super::hot_chunks::{LINE_COST, NUMBER_COST};
 use super::ids::access_for;
 use super::{Evaluator, MatchSet, PatternSet, RowRestriction};
 use crate::column::intersection;
@@ -10,9 +10,10 @@ use crate::error::SegmentError;
 use crate::ids::{FilterKey, is_number, is_selective, octet};
 use crate::key;
 use crate::pattern_tokens::is_slot_token;
-use crate::phrase_finder::PhraseFinder;
 use crate::source::Derived;
+use siltstone_core::analyze::PhraseFinder;
 use siltstone_core::bitmap::{Block, RowSet};
+use siltstone_format::pack::RowMatches;
 use std::cmp::Reverse;
 use std::sync::Arc;
 
@@ -87,25 +88,44 @@ impl Evaluator<'_> {
         numbers.sort_by_key(|number| (Reverse(number.len()), *number));
         numbers.dedup();
         numbers.truncate(NUMBERS_MAX);
+        let has_word = !words.iter().all(|word| is_slot_token(word));
         let key = |ordinal| (Derived::Phrase(Some(ordinal), Arc::clone(&shared)), size_of_words(words));
         self.search_chunks(ordinals, limits, &key, &|ordinal| {
             if let Some(index) = self.token_index(ordinal) {
                 return Ok(index.rows_with_phrase(words).unwrap_or_default());
             }
+            let open = self.block_of(&candidates.open, ordinal, &mut Vec::new())?.unwrap_or_default();
+            let searched = has_word.then(|| self.searched_columns(ordinal)).flatten();
+            if let Some(known) = &searched
+                && let Some(ranks) = known.rows_with_phrase(words, &self.ranks_of(ordinal, &open))
+            {
+                return Ok(self.offsets_of(ordinal, &ranks));
+            }
             let stored = self.stored(ordinal, access_for(&candidates.chunks))?;
             let failed = SegmentError::of_chunk(stored.entry().chunk);
-            let mut open = self.block_of(&candidates.open, ordinal, &mut Vec::new())?.unwrap_or_default();
-            for number in &numbers {
-                if open.count() > UNFILTERED_ROWS_MAX {
-                    open = intersection(&open, &self.rows_with_number(ordinal, || Ok(&*stored), number)?);
-                }
+            let with_numbers = |rows: Block| {
+                numbers.iter().try_fold(rows, |rows, number| match rows.count() > UNFILTERED_ROWS_MAX {
+                    true => self
+                        .rows_with_number(ordinal, || Ok(&*stored), number)
+                        .map(|all| intersection(&rows, &all)),
+                    false => Ok(rows),
+                })
+            };
+            // If every word has a digit, every variable is a window.
+            let open = if has_word { open } else { with_numbers(open)? };
+            let bodies = stored.bodies().map_err(failed)?;
+            let RowMatches { found, undecided } =
+                bodies.rows_with_phrase(words, &self.ranks_of(ordinal, &open)).map_err(failed)?;
+            if has_word && undecided.is_empty() {
+                self.keep_searched_columns(ordinal, &stored, searched.as_deref())?;
             }
-            self.record_scan(ordinal, &stored, LINE_COST * open.count())?;
+            let [mut found, undecided] = [found, undecided].map(|ranks| self.offsets_of(ordinal, &ranks));
+            let undecided = if has_word { with_numbers(undecided)? } else { undecided };
+            self.record_scan(ordinal, &stored, NUMBER_COST * open.count() + LINE_COST * undecided.count())?;
             let (mut line, mut finder) = (Vec::new(), PhraseFinder::new(words));
-            let mut found = Block::EMPTY;
-            for offset in &open {
+            for offset in &undecided {
                 let rank = self.reader.layout.chunks.rank_of_offset(ordinal, offset);
-                stored.bodies().and_then(|bodies| bodies.read(rank, &mut line)).map_err(failed)?;
+                bodies.read(rank, &mut line).map_err(failed)?;
                 if finder.is_in_line(&line) {
                     found.insert(offset);
                 }

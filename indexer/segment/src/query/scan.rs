@@ -151,7 +151,7 @@ impl Batch for SegmentBatch<'_, '_> {
     fn column_of_chunk(&self, column: &StoredColumn, rows: &Block) -> Result<Arc<Column>, SegmentError> {
         match column {
             // These need the bodies.
-            StoredColumn::InBody(_) | StoredColumn::Pattern => self.column(column),
+            StoredColumn::InBody(_) | StoredColumn::Pattern | StoredColumn::LineLength => self.column(column),
             _ => self.columns.read(column, self.ordinal, rows),
         }
     }

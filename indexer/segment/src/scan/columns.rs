@@ -1,7 +1,7 @@
 //! The columns of rows that are in memory.
 
 use crate::column::{Column, ColumnBuilder};
-use crate::field_column::{FieldPlace, field_column};
+use crate::field_column::{FieldPlace, field_column, length_column};
 use crate::leaf::StoredColumn;
 use siltstone_core::bitmap::Block;
 use siltstone_format::{AttributeValues, Rows, TagColumn};
@@ -36,6 +36,16 @@ pub(crate) fn column_of_rows(rows: &Rows, among: &Block, column: &StoredColumn) 
             |row| rows.pattern_ids[row] as usize,
             |id, builder| builder.add_text(&rows.masked_hash(id).to_string()),
         ),
+        StoredColumn::LineLength => {
+            let mut line = Vec::new();
+            length_column((0..rows.len()).map(|row| {
+                line.clear();
+                if among.contains(row as u16) {
+                    rows.body(row, &mut line);
+                }
+                String::from_utf8_lossy(&line).len() as u32
+            }))
+        }
         StoredColumn::Attribute(name) => attribute(rows, among, name),
         StoredColumn::InBody(name) => {
             let name = FieldName::new(name);

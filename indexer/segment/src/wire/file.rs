@@ -53,6 +53,11 @@ impl SegmentFile {
         self.source.get(&SegmentKey(key))?.downcast().ok()
     }
 
+    /// Caches a value of some size in place of any earlier one.
+    pub(crate) fn replace(&self, key: Derived, value: CachedValue, bytes: usize) {
+        self.source.replace(SegmentKey(key), value, bytes);
+    }
+
     /// Returns a cached value, or else that of `load`, which also returns its size in bytes.
     pub(crate) fn cached<T, F>(&self, key: Derived, mut load: F) -> Result<Arc<T>, SegmentError>
     where

@@ -66,6 +66,10 @@ impl SegmentSource for RangeSource {
         self.cache.lock().unwrap().get(key).cloned()
     }
 
+    fn replace(&self, key: SegmentKey, value: CachedValue, _: usize) {
+        self.cache.lock().unwrap().insert(key, value);
+    }
+
     fn get_or_load(
         &self,
         key: SegmentKey,

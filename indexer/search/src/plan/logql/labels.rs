@@ -74,7 +74,7 @@ impl StoredFields {
                 StoredColumn::InBody(_) if stored.severity_of_line == Severity::UNSPECIFIED => {
                     stored.severity_of_line = severity_of_word(value)
                 }
-                StoredColumn::InBody(_) | StoredColumn::Pattern => {}
+                StoredColumn::InBody(_) | StoredColumn::Pattern | StoredColumn::LineLength => {}
             }
         }
         stored

@@ -14,7 +14,9 @@ use siltstone_logql::{
     ColumnPlan, Conversion, Grouping, Labels, Metric, MetricEvaluator, MetricLimits, Query, RangeAggregation,
     RangeOp, Steps, parse,
 };
-use siltstone_segment::{Batch, Column, ColumnBuilder, RowPosition, SegmentError, difference, union};
+use siltstone_segment::{
+    Batch, Column, ColumnBuilder, RowPosition, SegmentError, StoredColumn, difference, union,
+};
 use std::fmt::Write;
 use std::sync::{Arc, OnceLock};
 
@@ -102,7 +104,10 @@ impl AggregateInput for SampleProgram {
                 ),
             };
             if by.is_some() && matches!(range.op, RangeOp::Bytes | RangeOp::BytesRate) {
-                columns.values = vec![line_lengths(batch, &columns.rows)?];
+                columns.values = vec![match columns.rows.is_empty() {
+                    true => Arc::new(Column::constant(None)),
+                    false => batch.column(&StoredColumn::LineLength)?,
+                }];
             }
             if !undecided.is_empty() {
                 columns = combine(
@@ -155,18 +160,6 @@ fn of_columns(
     }
     let keys = by.iter().map(|label| labels[*label].clone().column(&passed, row_count)).collect();
     (InputColumns { rows: passed, keys, values, rejected: None }, undecided)
-}
-
-/// Returns the length that each row's body has as a line.
-fn line_lengths(batch: &dyn Batch, rows: &Block) -> Result<Arc<Column>, SegmentError> {
-    let mut builder = ColumnBuilder::new(batch.row_count());
-    if !rows.is_empty() {
-        for (row, body) in rows.iter().zip(batch.bodies(rows)?) {
-            let code = builder.add_number(String::from_utf8_lossy(&body).len() as f64);
-            builder.set(row, code);
-        }
-    }
-    Ok(Arc::new(builder.finish()))
 }
 
 /// Evaluates the whole pipeline on some rows.

@@ -1,11 +1,12 @@
 //! Finds a phrase in a line or among the words of a pattern. Plain ASCII text is not tokenized.
 
+use super::context::MARKS;
+use super::{PatternToken, has_context, tokens, tokens_of_pattern};
+use crate::pattern::{ESCAPE_BYTE, SLOT_BYTE, is_run};
 use memchr::memmem::Finder;
-use siltstone_core::analyze::{PatternToken, has_context, tokens, tokens_of_pattern};
-use siltstone_core::pattern::{ESCAPE_BYTE, SLOT_BYTE};
 
 /// A searcher with reusable buffers.
-pub(crate) struct PhraseFinder<'a> {
+pub struct PhraseFinder<'a> {
     words: &'a [String],
     first: Finder<'a>,
     lowercase: Vec<u8>,
@@ -15,23 +16,33 @@ pub(crate) struct PhraseFinder<'a> {
 }
 
 impl<'a> PhraseFinder<'a> {
-    pub(crate) fn new(words: &'a [String]) -> Self {
+    /// Prepares a search for consecutive tokens.
+    #[must_use]
+    pub fn new(words: &'a [String]) -> Self {
         let first = Finder::new(words.first().map_or("", String::as_str));
         Self { words, first, lowercase: Vec::new(), scratch: String::new(), partial: Vec::new() }
     }
 
-    pub(crate) fn is_in_line(&mut self, line: &[u8]) -> bool {
-        if line.is_ascii() && !has_context(line) {
-            return self.is_in_plain(line, |byte| byte.is_ascii_alphanumeric());
+    /// Whether a text has the phrase.
+    pub fn is_in_line(&mut self, line: &[u8]) -> bool {
+        let is_plain = line.is_ascii() && !has_context(line);
+        // Any other line has at least the matches that no escape, control sequence or Unicode rule affects.
+        let is_safe = |found: &[u8]| {
+            let has_context = |pair: &[u8]| is_run(pair[1]) && MARKS.contains(&pair[0]);
+            is_plain || (found.is_ascii() && !found.windows(2).any(has_context))
+        };
+        let is_found = self.is_in_plain(line, is_run, is_safe);
+        if is_found || is_plain {
+            return is_found;
         }
         self.is_in_tokens(|scratch, each| tokens(line, scratch, |token, _| each(token)))
     }
 
-    /// A slot ends a phrase.
-    pub(crate) fn is_in_pattern(&mut self, pattern: &[u8]) -> bool {
+    /// Whether the words of a pattern have the phrase. A slot ends a phrase.
+    pub fn is_in_pattern(&mut self, pattern: &[u8]) -> bool {
         let text = pattern.strip_suffix(&[ESCAPE_BYTE]).unwrap_or(pattern);
         if text.is_ascii() && memchr::memchr3(b'\\', 0x1b, ESCAPE_BYTE, text).is_none() {
-            return self.is_in_plain(text, |byte| byte.is_ascii_alphanumeric() || byte == SLOT_BYTE);
+            return self.is_in_plain(text, |byte| is_run(byte) || byte == SLOT_BYTE, |_| true);
         }
         self.is_in_tokens(|scratch, each| {
             tokens_of_pattern(pattern, scratch, |token| {
@@ -40,14 +51,25 @@ impl<'a> PhraseFinder<'a> {
         })
     }
 
-    fn is_in_plain(&mut self, text: &[u8], is_token: impl Fn(u8) -> bool) -> bool {
+    /// `accepts` gets the text of a match, with the byte before it.
+    fn is_in_plain(
+        &mut self,
+        text: &[u8],
+        is_token: impl Fn(u8) -> bool,
+        accepts: impl Fn(&[u8]) -> bool,
+    ) -> bool {
         self.lowercase.clear();
         self.lowercase.extend(text.iter().map(u8::to_ascii_lowercase));
         let text = self.lowercase.as_slice();
+        let after = |at: usize, word: &String| {
+            let start = at + text[at..].iter().position(|byte| is_token(*byte))?;
+            let rest = text[start..].strip_prefix(word.as_bytes())?;
+            rest.first().is_none_or(|byte| !is_token(*byte)).then_some(start + word.len())
+        };
         let mut starts = self.first.find_iter(text).filter(|start| *start == 0 || !is_token(text[start - 1]));
         starts.any(|start| {
-            let mut tokens = text[start..].split(|byte| !is_token(*byte)).filter(|token| !token.is_empty());
-            self.words.iter().all(|word| tokens.next() == Some(word.as_bytes()))
+            let end = self.words.iter().try_fold(start, after);
+            end.is_some_and(|end| accepts(&text[start.saturating_sub(1)..end]))
         })
     }
 
