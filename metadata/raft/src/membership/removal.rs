@@ -41,12 +41,12 @@ impl Inner {
             return false;
         }
         // Members of another incarnation may have the same ids and addresses. A member that has applied no
-        // entry does not know its own. Stopping it by mistake loses no data.
+        // entry does not know its own. Stopping it by mistake loses no data, unless it is a voter.
         let own = self.manifests.borrow().incarnation;
-        let hellos = self.hello_members().await;
-        hellos
-            .into_iter()
-            .filter_map(|(_, hello)| hello)
-            .any(|hello| hello.is_requester_removed && (own == Incarnation(0) || hello.incarnation == own))
+        if own == Incarnation(0) && self.is_voter(self.config.node_id) {
+            return false;
+        }
+        let mut hellos = self.hello_members().await.into_iter().filter_map(|(_, hello)| hello);
+        hellos.any(|hello| hello.is_requester_removed && (own == Incarnation(0) || hello.incarnation == own))
     }
 }
