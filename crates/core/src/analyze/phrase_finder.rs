@@ -28,8 +28,8 @@ impl<'a> PhraseFinder<'a> {
         let is_plain = line.is_ascii() && !has_context(line);
         // Any other line has at least the matches that no escape, control sequence or Unicode rule affects.
         let is_safe = |found: &[u8]| {
-            let has_context = |pair: &[u8]| is_run(pair[1]) && MARKS.contains(&pair[0]);
-            is_plain || (found.is_ascii() && !found.windows(2).any(has_context))
+            let follows_mark = |pair: &[u8]| is_run(pair[1]) && MARKS.contains(&pair[0]);
+            is_plain || (found.is_ascii() && !found.windows(2).any(follows_mark))
         };
         let is_found = self.is_in_plain(line, is_run, is_safe);
         if is_found || is_plain {

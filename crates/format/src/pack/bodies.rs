@@ -329,8 +329,8 @@ impl ChunkBodies {
     }
 
     /// Returns a copy of the parts that are decoded here or in an earlier copy of this chunk, and its size.
-    /// Reading any other part of the copy fails.
-    pub(super) fn decoded_parts(&self, earlier: Option<&Self>) -> (Self, usize) {
+    /// Reading any other part of the copy fails. Returns `None` once the copy exceeds `bytes_max`.
+    pub(super) fn decoded_parts(&self, earlier: Option<&Self>, bytes_max: usize) -> Option<(Self, usize)> {
         fn either<T: Clone>(own: &OnceLock<T>, other: &OnceLock<T>) -> OnceLock<T> {
             if own.get().is_some() { own.clone() } else { other.clone() }
         }
@@ -353,17 +353,17 @@ impl ChunkBodies {
                 + numbers.map(|numbers| size_of_val(&**numbers)).sum::<usize>()
                 + copy.patterns.get().map_or(0, |patterns| patterns.memory_bytes())
                 + copy.values.get().map_or(0, |values| values.memory_bytes());
-            copy
+            (bytes <= bytes_max).then_some(copy)
         };
         let parts = Self {
+            skeletons: copy(None)?,
+            columns: (0..self.columns.len() as u16).map(Some).map(copy).collect::<Option<_>>()?,
             layouts: self.layouts.clone(),
             layout_ids: self.layout_ids.clone(),
-            skeletons: copy(None),
-            columns: (0..self.columns.len() as u16).map(Some).map(copy).collect(),
             is_partial_copy: true,
             ..Self::default()
         };
-        (parts, bytes)
+        Some((parts, bytes))
     }
 
     const fn check_has_pieces(&self) -> Result<(), DecodeError> {

@@ -14,7 +14,7 @@ fn line() -> impl Strategy<Value = Vec<u8>> {
         20 => "tea|Tea|pot|m|[137]|012|033|31m|v1",
         14 => "[ ./:-]",
         2 => "é|日|\u{212a}|→",
-        3 => r#"\\n|\\u0074|\\u001b|\\"|C:\\\\|[#\[;^]"#,
+        3 => r#"\\n|\\u0074|\\u001b|\\"|C:\\\\|[#\[;^]|\^\[\[1|#033\[1"#,
     ];
     let text = prop::collection::vec(piece, 0..5).prop_map(|pieces| pieces.concat());
     let form = select(vec![
@@ -76,7 +76,7 @@ proptest! {
                 ];
                 prop_assert!(!results.contains(&Some(!wanted)), "{words:?} in {}", line.escape_ascii());
             }
-            copy = Some(SearchedColumns::of(&chunk, copy.as_ref()).unwrap());
+            copy = SearchedColumns::copy_of(&chunk, copy.as_ref());
         }
     }
 }
@@ -98,7 +98,7 @@ fn a_search_decodes_only_the_columns_of_its_windows() {
     let search = |text: &str, version, earlier| {
         let chunk = stored(&lines, version);
         chunk.bodies().unwrap().rows_with_phrase(&words_of(text.as_bytes()), &Block::FULL).unwrap();
-        SearchedColumns::of(&chunk, earlier).unwrap()
+        SearchedColumns::copy_of(&chunk, earlier).unwrap()
     };
     let texts = ["Kettle/2.0", r#""status":203"#, r#""id":"x7""#];
     let first = search("kettle 1 0", StorageVersion::V3, None);
@@ -109,6 +109,29 @@ fn a_search_decodes_only_the_columns_of_its_windows() {
     // The parts of another encoding are dropped.
     let rewritten = search("status 200", StorageVersion::V2, Some(&first));
     assert_eq!(texts.map(|text| count(&rewritten, text)), [[None; 2], [Some(60); 2], [None; 2]]);
+}
+
+#[test]
+fn a_control_sequence_continues_after_a_value() {
+    let rest = r#":2 [10/Oct/2020:13:55:36.1] a b/c 1/1/1/1/1 200 7 - - ---- 1/1/1/1/1 0/0 "GET / HTTP/1.1""#;
+    let lines = ["1", "^[[1"].map(|host| format!("{host}{rest}").into_bytes());
+    let words = words_of(b"2 10");
+    assert_eq!(lines.each_ref().map(|line| PhraseFinder::new(&words).is_in_line(line)), [true, false]);
+    let chunk = stored(&lines, StorageVersion::V3);
+    assert!(!chunk.bodies().unwrap().rows_with_phrase(&words, &Block::FULL).unwrap().found.contains(1));
+}
+
+#[test]
+fn a_copy_is_limited_in_size() {
+    let line = |row: u64| {
+        let fields = (0..40).map(|key| format!("k{key}={}", row * row % (key + 900)));
+        Vec::from_iter(fields).join(" ").into_bytes()
+    };
+    let chunk = stored(&Vec::from_iter((0..1_500).map(line)), StorageVersion::V3);
+    chunk.bodies().unwrap().rows_with_phrase(&words_of(b"k7 1"), &Block::FULL).unwrap();
+    assert!(SearchedColumns::copy_of(&chunk, None).is_some());
+    chunk.bodies().unwrap().read(0, &mut Vec::new()).unwrap();
+    assert!(SearchedColumns::copy_of(&chunk, None).is_none());
 }
 
 #[test]

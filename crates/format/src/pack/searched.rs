@@ -6,8 +6,11 @@ use super::chunk::StoredChunk;
 use super::footer::PackColumn;
 use super::substring::Substring;
 use super::windows::RowMatches;
-use crate::wire::DecodeError;
 use siltstone_core::bitmap::Block;
+
+/// Enough for the patterns and a few columns of a chunk. Larger copies would evict many field columns, and
+/// would be evicted before their next use.
+const COPY_BYTES_MAX: usize = 96 << 10;
 
 /// Some decoded columns and patterns of a chunk. A search returns `None` if it needs any others.
 #[derive(Debug)]
@@ -19,13 +22,16 @@ pub struct SearchedColumns {
 }
 
 impl SearchedColumns {
-    /// Copies the decoded parts of a chunk, and adds those of an earlier copy.
-    pub fn of(chunk: &StoredChunk, earlier: Option<&Self>) -> Result<Self, DecodeError> {
-        let bodies = chunk.bodies()?;
+    /// Copies the decoded parts of a chunk, with those of an earlier copy if there is room for both. Returns
+    /// `None` if too much of the chunk is decoded.
+    #[must_use]
+    pub fn copy_of(chunk: &StoredChunk, earlier: Option<&Self>) -> Option<Self> {
+        let bodies = chunk.bodies().ok()?;
         let encoding = (chunk.entry().range(PackColumn::Body).crc32c, bodies.all_columns().count());
         let earlier = earlier.filter(|earlier| earlier.encoding == encoding);
-        let (bodies, bytes) = bodies.decoded_parts(earlier.map(|earlier| &earlier.bodies));
-        Ok(Self { bodies, encoding, bytes })
+        let both = earlier.and_then(|earlier| bodies.decoded_parts(Some(&earlier.bodies), COPY_BYTES_MAX));
+        let (bodies, bytes) = both.or_else(|| bodies.decoded_parts(None, COPY_BYTES_MAX))?;
+        Some(Self { bodies, encoding, bytes })
     }
 
     /// Returns the memory usage in bytes, which searches do not change.

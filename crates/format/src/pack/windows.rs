@@ -16,9 +16,11 @@ use std::ops::Range;
 /// The most units that a search can have.
 pub(super) const UNITS_MAX: usize = u64::BITS as usize;
 
-/// The longest pattern that is aligned, and the total size of a chunk's windows. Both take many times their
-/// size in memory.
+/// The longest pattern that is aligned. Its elements take many times its size in memory.
 const PATTERN_BYTES_MAX: usize = 64 << 10;
+
+/// The total size of the patterns of a chunk's windows, whose parts are as large as elements.
+const WINDOWS_BYTES_MAX: usize = 64 << 10;
 
 /// A value that replaces a marker.
 pub(super) type MarkedField<'a> = (FieldColumn<'a>, ValuePlace);
@@ -184,13 +186,13 @@ type WindowKey = (Vec<u8>, usize, Vec<u16>);
 struct ChunkWindows<'a> {
     bodies: &'a ChunkBodies,
     aligner: Aligner,
-    numbers: FxHashMap<WindowKey, usize>,
+    indexes: FxHashMap<WindowKey, usize>,
     windows: Vec<Window<'a>>,
     pattern_bytes: usize,
 }
 
 impl ChunkWindows<'_> {
-    /// Returns the numbers of a row's windows, or `None` if its line must be assembled.
+    /// Returns the indexes of a row's windows, or `None` if its line must be assembled.
     #[inline(never)]
     fn of_row<S: WindowSearch>(
         &mut self,
@@ -209,7 +211,7 @@ impl ChunkWindows<'_> {
         self.aligner.elements.clear();
         let Some(pattern) = search.align(pattern, &fields, &mut self.aligner)? else { return Ok(None) };
         let markers = |text: &[u8]| memchr::memchr_iter(VALUE_MARKER, text).count();
-        let (mut numbers, mut counted, mut first_field, mut slots) = (Vec::new(), 0, 0, 0);
+        let (mut indexes, mut counted, mut first_field, mut slots) = (Vec::new(), 0, 0, 0);
         for (range, has_several) in self.aligner.windows().into_iter().rev() {
             let before = &pattern[std::mem::replace(&mut counted, range.start)..range.start];
             (first_field, slots) = (first_field + markers(before), slots + slot_count(before));
@@ -220,9 +222,9 @@ impl ChunkWindows<'_> {
                 continue;
             }
             let first_slot = if own.contains(&SLOT_BYTE) { slots } else { 0 };
-            numbers.push(match self.numbers.entry((own.to_vec(), first_slot, columns)) {
+            indexes.push(match self.indexes.entry((own.to_vec(), first_slot, columns)) {
                 Entry::Occupied(known) => *known.get(),
-                Entry::Vacant(_) if self.pattern_bytes + own.len() > PATTERN_BYTES_MAX => return Ok(None),
+                Entry::Vacant(_) if self.pattern_bytes + own.len() > WINDOWS_BYTES_MAX => return Ok(None),
                 Entry::Vacant(place) => {
                     self.pattern_bytes += own.len();
                     self.windows.push(Window::new(self.bodies, place.key())?);
@@ -230,7 +232,7 @@ impl ChunkWindows<'_> {
                 }
             });
         }
-        Ok(Some(numbers))
+        Ok(Some(indexes))
     }
 }
 
@@ -253,23 +255,23 @@ impl ChunkBodies {
     ) -> Result<RowMatches, DecodeError> {
         let patterns = self.skeleton_patterns()?;
         let aligner = Aligner { last: 1 << (units - 1), state: 0, elements: Vec::new() };
-        let (numbers, windows) = Default::default();
-        let mut all = ChunkWindows { bodies: self, aligner, numbers, windows, pattern_bytes: 0 };
+        let (indexes, windows) = Default::default();
+        let mut all = ChunkWindows { bodies: self, aligner, indexes, windows, pattern_bytes: 0 };
         // A pattern nearly always has one layout.
         let mut of_patterns = vec![(None, None); patterns.count()];
         let (mut matches, mut text) = (RowMatches::default(), Vec::new());
         for offset in wanted.iter().take_while(|row| usize::from(*row) < self.len()) {
             let row = usize::from(offset);
             let (id, layout) = (patterns.id(row), self.layout_ids()[row]);
-            let (of_layout, numbers) = &mut of_patterns[usize::from(id)];
+            let (of_layout, indexes) = &mut of_patterns[usize::from(id)];
             if of_layout.replace(layout) != Some(layout) {
-                *numbers = all.of_row(search, row, patterns.get(id))?;
+                *indexes = all.of_row(search, row, patterns.get(id))?;
             }
-            let Some(numbers) = numbers else {
+            let Some(indexes) = indexes else {
                 matches.undecided.insert(offset);
                 continue;
             };
-            if numbers.iter().any(|number| all.windows[*number].has_match(row, search, &mut text)) {
+            if indexes.iter().any(|index| all.windows[*index].has_match(row, search, &mut text)) {
                 matches.found.insert(offset);
             }
         }

@@ -23,7 +23,8 @@ impl Dictionary {
         text: &[u8],
         each: &mut KeyVisitor<'_>,
     ) -> Result<(), SegmentError> {
-        let (characters, mut key) = (CharacterSet::of_ascii(text), Vec::new());
+        let mut key = Vec::new();
+        let characters = CharacterSet::of_ascii(text);
         let mut trigrams = TrigramSet::default();
         trigrams.extend(text);
         let finder = memchr::memmem::Finder::new(text);

@@ -12,10 +12,6 @@ use siltstone_format::pack::{SearchedColumns, StoredChunk};
 use siltstone_query::Text;
 use std::sync::Arc;
 
-/// Enough for the patterns and a few columns of a chunk. Larger copies would evict many field columns, and
-/// would be evicted before their next use.
-const SEARCHED_BYTES_MAX: usize = 96 << 10;
-
 /// What the index shows about a text.
 #[derive(Debug)]
 pub(crate) struct Candidates {
@@ -76,22 +72,16 @@ impl Evaluator<'_> {
         self.reader.segment.file.get(Derived::SearchedColumns(ordinal))
     }
 
-    /// Caches the columns that a search has decoded, with the earlier ones if there is room for both.
-    pub(super) fn keep_searched_columns(
+    pub(super) fn cache_searched_columns(
         &self,
         ordinal: u32,
         stored: &StoredChunk,
         earlier: Option<&SearchedColumns>,
-    ) -> Result<(), SegmentError> {
-        for earlier in earlier.into_iter().map(Some).chain([None]) {
-            let columns =
-                SearchedColumns::of(stored, earlier).map_err(SegmentError::of_chunk(stored.entry().chunk))?;
-            if let bytes @ ..=SEARCHED_BYTES_MAX = columns.memory_bytes() {
-                self.reader.segment.file.replace(Derived::SearchedColumns(ordinal), Arc::new(columns), bytes);
-                break;
-            }
+    ) {
+        if let Some(columns) = SearchedColumns::copy_of(stored, earlier) {
+            let bytes = columns.memory_bytes();
+            self.reader.segment.file.replace(Derived::SearchedColumns(ordinal), Arc::new(columns), bytes);
         }
-        Ok(())
     }
 
     /// Returns the chunks that may have any of some keys, ascending.

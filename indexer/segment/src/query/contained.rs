@@ -44,7 +44,8 @@ impl Evaluator<'_> {
             |ordinal| (Derived::Substring(Some(ordinal), Arc::clone(&text), needle.ignores_case), text.len());
         let rows = self.search_chunks(&candidates.chunks, limits, &key, &|ordinal| {
             let open = self.block_of(&candidates.open, ordinal, &mut Vec::new())?.unwrap_or_default();
-            let (open, searched) = (self.ranks_of(ordinal, &open), self.searched_columns(ordinal));
+            let open = self.ranks_of(ordinal, &open);
+            let searched = self.searched_columns(ordinal);
             if let Some(ranks) = searched.as_ref().and_then(|known| known.rows_containing(&substring, &open))
             {
                 return Ok(self.offsets_of(ordinal, &ranks));
@@ -53,7 +54,7 @@ impl Evaluator<'_> {
             let stored = self.stored(ordinal, ChunkAccess::Columns)?;
             let ranks = stored.bodies().and_then(|bodies| bodies.rows_containing(&substring, &open));
             let ranks = ranks.map_err(SegmentError::of_chunk(stored.entry().chunk))?;
-            self.keep_searched_columns(ordinal, &stored, searched.as_deref())?;
+            self.cache_searched_columns(ordinal, &stored, searched.as_deref());
             Ok(self.offsets_of(ordinal, &ranks))
         })?;
         Ok(MatchSet { patterns: candidates.found.clone(), rows })

@@ -117,7 +117,7 @@ impl Evaluator<'_> {
             let RowMatches { found, undecided } =
                 bodies.rows_with_phrase(words, &self.ranks_of(ordinal, &open)).map_err(failed)?;
             if has_word && undecided.is_empty() {
-                self.keep_searched_columns(ordinal, &stored, searched.as_deref())?;
+                self.cache_searched_columns(ordinal, &stored, searched.as_deref());
             }
             let [mut found, undecided] = [found, undecided].map(|ranks| self.offsets_of(ordinal, &ranks));
             let undecided = if has_word { with_numbers(undecided)? } else { undecided };
