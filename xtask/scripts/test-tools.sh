@@ -44,9 +44,10 @@ if [ ! -f "$model/model.safetensors" ]; then
     venv=$tools/huggingface-hub
     rm -rf "$model"
     python3 -m venv "$venv" >&2
-    if "$venv/bin/pip" install --quiet --disable-pip-version-check huggingface-hub==2.9.0 >&2 &&
-        "$venv/bin/hf" download --quiet --local-dir "$model.new" sentence-transformers/all-MiniLM-L6-v2 \
-            config.json tokenizer.json model.safetensors >&2; then
+    # The client fails with the very long timeouts that mirrors recommend.
+    if "$venv/bin/pip" install --quiet --disable-pip-version-check huggingface-hub==2.10.0 >&2 &&
+        HF_HUB_ETAG_TIMEOUT=600 "$venv/bin/hf" download --quiet --local-dir "$model.new" \
+            sentence-transformers/all-MiniLM-L6-v2 config.json tokenizer.json model.safetensors >&2; then
         if ! echo "$MODEL_SHA256  $model.new/model.safetensors" | sha256sum --check --status; then
             echo "test-tools: all-MiniLM-L6-v2 does not contain the weights used for the reference vectors" >&2
             exit 1
