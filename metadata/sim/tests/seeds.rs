@@ -35,7 +35,7 @@ fn random_faults_break_no_invariant() {
     all_are_sound(setting("SILTSTONE_SIM_SEEDS", 300), RunOptions::default());
 }
 
-/// In this seed, a learner is removed before it has applied any entry.
+/// In this seed, a member is removed before it has applied any entry.
 #[test]
 fn member_without_incarnation_notices_its_removal() {
     let outcome = run(1052, RunOptions::default());

@@ -133,7 +133,15 @@ impl MetadataNode {
         if inner.member(id).is_none() {
             return Err(inner.no_member(id));
         }
-        if inner.is_voter(id) {
+        if inner
+            .raft
+            .metrics()
+            .borrow_watched()
+            .membership_config
+            .membership()
+            .voter_ids()
+            .any(|voter| voter == id)
+        {
             return Err(MembershipError::HasVote { id });
         }
         if id == inner.config.node_id {

@@ -41,12 +41,16 @@ impl Inner {
             return false;
         }
         // Members of another incarnation may have the same ids and addresses. A member that has applied no
-        // entry does not know its own. Stopping it by mistake loses no data, unless it is a voter.
+        // entry does not know its own, so it trusts only peers whose directory id it can check.
         let own = self.manifests.borrow().incarnation;
-        if own == Incarnation(0) && self.is_voter(self.config.node_id) {
-            return false;
-        }
-        let mut hellos = self.hello_members().await.into_iter().filter_map(|(_, hello)| hello);
-        hellos.any(|hello| hello.is_requester_removed && (own == Incarnation(0) || hello.incarnation == own))
+        self.hello_members().await.into_iter().any(|(peer, hello)| {
+            hello.is_some_and(|hello| {
+                let is_same_group = match own {
+                    Incarnation(0) => peer.directory != 0 && hello.directory == peer.directory,
+                    _ => hello.incarnation == own,
+                };
+                hello.is_requester_removed && is_same_group
+            })
+        })
     }
 }

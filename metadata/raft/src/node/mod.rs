@@ -271,16 +271,6 @@ impl Inner {
         metrics.state == ServerState::Leader && metrics.current_leader == Some(self.config.node_id)
     }
 
-    pub(crate) fn is_voter(&self, id: u64) -> bool {
-        self.raft
-            .metrics()
-            .borrow_watched()
-            .membership_config
-            .membership()
-            .voter_ids()
-            .any(|voter| voter == id)
-    }
-
     /// Returns the known leader, unless it is this member.
     pub(crate) fn other_leader(&self) -> Option<u64> {
         self.raft.metrics().borrow_watched().current_leader.filter(|leader| *leader != self.config.node_id)
