@@ -124,11 +124,13 @@ fn a_control_sequence_continues_after_a_value() {
 #[test]
 fn a_copy_is_limited_in_size() {
     let line = |row: u64| {
-        let fields = (0..60).map(|key| format!("k{key}={}", row * row % (key + 900)));
+        let key = |number: u8| String::from_iter([b'a' + number / 10, b'a' + number % 10].map(char::from));
+        let fields =
+            (0..60).map(|number| format!("{}={}", key(number), row * row % (u64::from(number) + 900)));
         Vec::from_iter(fields).join(" ").into_bytes()
     };
     let chunk = stored(&Vec::from_iter((0..1_300).map(line)), StorageVersion::V3);
-    chunk.bodies().unwrap().rows_with_phrase(&words_of(b"k7 1"), &Block::FULL).unwrap();
+    chunk.bodies().unwrap().rows_with_phrase(&words_of(b"ah 1"), &Block::FULL).unwrap();
     assert!(SearchedColumns::copy_of(&chunk, None).is_some());
     chunk.bodies().unwrap().read(0, &mut Vec::new()).unwrap();
     assert!(SearchedColumns::copy_of(&chunk, None).is_none());
