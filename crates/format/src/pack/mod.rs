@@ -9,6 +9,7 @@
 //! Not handled here: I/O (the caller fetches the ranges that the reader returns), and assigning chunks to
 //! packs.
 
+mod aligner;
 mod bodies;
 mod body_search;
 mod body_writer;

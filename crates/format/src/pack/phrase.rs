@@ -1,8 +1,9 @@
 //! Searches the bodies of a chunk for a phrase. A column's patterns show which words its values may have.
 
+use super::aligner::{Aligner, UNITS_MAX, UnitCount};
 use super::bodies::{ChunkBodies, FieldColumn};
 use super::layout::VALUE_MARKER;
-use super::windows::{Aligner, MarkedField, RowMatches, UNITS_MAX, UnitCount, WindowSearch};
+use super::windows::{MarkedField, RowMatches, WindowSearch};
 use crate::wire::DecodeError;
 use memchr::memmem::Finder;
 use siltstone_core::analyze::{PhraseFinder, has_context};

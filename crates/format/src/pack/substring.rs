@@ -1,7 +1,8 @@
 //! The places that a substring can have in patterns, which show the few variables and values to compare.
 
+use super::aligner::{Aligner, UNITS_MAX, UnitCount};
 use super::layout::{VALUE_MARKER, ValuePlace};
-use super::windows::{Aligner, MarkedField, UNITS_MAX, UnitCount, WindowSearch};
+use super::windows::{MarkedField, WindowSearch};
 use crate::wire::DecodeError;
 use memchr::memmem::Finder;
 use siltstone_core::pattern::{ESCAPE_BYTE, SLOT_BYTE, is_run, slot_count};

@@ -1,8 +1,7 @@
 //! Searches the *windows* of lines: the parts in which their skeleton's pattern allows a match. Only the
 //! columns within windows are decoded.
-//!
-//! The searched text is a sequence of *units*, which are bytes or words. A set of units has a bit for each.
 
+use super::aligner::Aligner;
 use super::bodies::{ChunkBodies, ColumnValues, FieldColumn};
 use super::layout::{VALUE_MARKER, ValuePlace};
 use crate::rows::ROWS_BYTES_MAX;
@@ -12,9 +11,6 @@ use siltstone_core::bitmap::Block;
 use siltstone_core::pattern::{ESCAPE_BYTE, SLOT_BYTE, slot_count};
 use std::collections::hash_map::Entry;
 use std::ops::Range;
-
-/// The most units that a search can have.
-pub(super) const UNITS_MAX: usize = u64::BITS as usize;
 
 /// The longest pattern that is aligned. Its elements take many times its size in memory.
 const PATTERN_BYTES_MAX: usize = 64 << 10;
@@ -41,82 +37,6 @@ pub(super) trait WindowSearch {
 
     /// Whether the text of a window has a match.
     fn is_in(&mut self, text: &[u8]) -> bool;
-}
-
-/// How many units an element of a pattern has.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum UnitCount {
-    One,
-    AtLeastOne,
-    Any,
-}
-
-impl UnitCount {
-    /// Returns the units at which a partial match can be after an element, given those before it.
-    #[inline(always)]
-    const fn advance(self, before: u64, first: u64, units: u64) -> u64 {
-        let entered = (before << 1 | first) & units;
-        let repeated = (entered.wrapping_add(units) ^ units) & units | entered;
-        match self {
-            Self::One => entered,
-            Self::AtLeastOne => repeated,
-            Self::Any => repeated | before,
-        }
-    }
-}
-
-/// An element of a pattern that continues a possible match.
-struct AlignedElement {
-    range: Range<usize>,
-    count: UnitCount,
-    units: u64,
-    /// The units that can precede it, and those at which it can end.
-    before: u64,
-    after: u64,
-}
-
-/// Finds the windows of a pattern with a bit-parallel automaton, which runs forward and then backward.
-pub(super) struct Aligner {
-    last: u64,
-    state: u64,
-    elements: Vec<AlignedElement>,
-}
-
-impl Aligner {
-    /// Adds the next element, given the units that it may have.
-    #[inline(always)]
-    pub(super) fn push(&mut self, range: Range<usize>, count: UnitCount, units: u64) {
-        let before = self.state;
-        self.state = count.advance(before, 1, units);
-        if self.state != 0 {
-            self.elements.push(AlignedElement { range, count, units, before, after: self.state });
-        }
-    }
-
-    /// Returns the windows from last to first, each with whether it has several elements.
-    fn windows(&self) -> Vec<(Range<usize>, bool)> {
-        let mut windows: Vec<(Range<usize>, bool)> = Vec::new();
-        // The units from which the following elements can complete a match, with their bits reversed.
-        let (mut following, mut is_joined) = (0, false);
-        for element in self.elements.iter().rev() {
-            if following == 0 && element.after & self.last == 0 {
-                continue;
-            }
-            following =
-                element.count.advance(following, self.last.reverse_bits(), element.units.reverse_bits());
-            let continues_match = element.before << 1 & following.reverse_bits() != 0;
-            match windows.last_mut() {
-                Some(window) if is_joined => *window = (element.range.start..window.0.end, true),
-                _ if continues_match || element.count.advance(0, 1, element.units) & self.last != 0 => {
-                    windows.push((element.range.clone(), false));
-                }
-                _ => {}
-            }
-            is_joined = continues_match;
-            following = if is_joined { following } else { 0 };
-        }
-        windows
-    }
 }
 
 /// The source of a part of a window.
@@ -207,8 +127,7 @@ impl ChunkWindows<'_> {
         if pattern.len() > PATTERN_BYTES_MAX || memchr::memchr(ESCAPE_BYTE, pattern).is_some() {
             return Ok(None);
         }
-        self.aligner.state = 0;
-        self.aligner.elements.clear();
+        self.aligner.clear();
         let Some(pattern) = search.align(pattern, &fields, &mut self.aligner)? else { return Ok(None) };
         let markers = |text: &[u8]| memchr::memchr_iter(VALUE_MARKER, text).count();
         let (mut indexes, mut counted, mut first_field, mut slots) = (Vec::new(), 0, 0, 0);
@@ -246,7 +165,7 @@ pub struct RowMatches {
 }
 
 impl ChunkBodies {
-    /// Searches some rows for a sequence of 1 to [`UNITS_MAX`] units.
+    /// Searches some rows for a sequence of 1 to [`UNITS_MAX`](super::aligner::UNITS_MAX) units.
     pub(super) fn search_windows(
         &self,
         search: &mut impl WindowSearch,
@@ -254,7 +173,7 @@ impl ChunkBodies {
         wanted: &Block,
     ) -> Result<RowMatches, DecodeError> {
         let patterns = self.skeleton_patterns()?;
-        let aligner = Aligner { last: 1 << (units - 1), state: 0, elements: Vec::new() };
+        let aligner = Aligner::new(units);
         let (indexes, windows) = Default::default();
         let mut all = ChunkWindows { bodies: self, aligner, indexes, windows, pattern_bytes: 0 };
         // A pattern nearly always has one layout.
