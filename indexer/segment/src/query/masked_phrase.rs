@@ -13,7 +13,7 @@ use crate::pattern_tokens::is_slot_token;
 use crate::source::Derived;
 use siltstone_core::analyze::PhraseFinder;
 use siltstone_core::bitmap::{Block, RowSet};
-use siltstone_format::pack::RowMatches;
+use siltstone_format::pack::{RowMatches, StoredChunk};
 use std::cmp::Reverse;
 use std::sync::Arc;
 
@@ -103,16 +103,8 @@ impl Evaluator<'_> {
             }
             let stored = self.stored(ordinal, access_for(&candidates.chunks))?;
             let failed = SegmentError::of_chunk(stored.entry().chunk);
-            let with_numbers = |rows: Block| {
-                numbers.iter().try_fold(rows, |rows, number| match rows.count() > UNFILTERED_ROWS_MAX {
-                    true => self
-                        .rows_with_number(ordinal, || Ok(&*stored), number)
-                        .map(|all| intersection(&rows, &all)),
-                    false => Ok(rows),
-                })
-            };
             // If every word has a digit, every variable is a window.
-            let open = if has_word { open } else { with_numbers(open)? };
+            let open = if has_word { open } else { self.with_numbers(ordinal, &stored, &numbers, open)? };
             let bodies = stored.bodies().map_err(failed)?;
             let RowMatches { found, undecided } =
                 bodies.rows_with_phrase(words, &self.ranks_of(ordinal, &open)).map_err(failed)?;
@@ -120,7 +112,8 @@ impl Evaluator<'_> {
                 self.cache_searched_columns(ordinal, &stored, searched.as_deref());
             }
             let [mut found, undecided] = [found, undecided].map(|ranks| self.offsets_of(ordinal, &ranks));
-            let undecided = if has_word { with_numbers(undecided)? } else { undecided };
+            let undecided =
+                if has_word { self.with_numbers(ordinal, &stored, &numbers, undecided)? } else { undecided };
             self.record_scan(ordinal, &stored, NUMBER_COST * open.count() + LINE_COST * undecided.count())?;
             let (mut line, mut finder) = (Vec::new(), PhraseFinder::new(words));
             for offset in &undecided {
@@ -132,5 +125,21 @@ impl Evaluator<'_> {
             }
             Ok(found)
         })
+    }
+
+    /// Removes rows that lack one of the numbers, until few are left.
+    fn with_numbers(
+        &self,
+        ordinal: u32,
+        stored: &StoredChunk,
+        numbers: &[&String],
+        mut rows: Block,
+    ) -> Result<Block, SegmentError> {
+        for number in numbers {
+            if rows.count() > UNFILTERED_ROWS_MAX {
+                rows = intersection(&rows, &self.rows_with_number(ordinal, || Ok(stored), number)?);
+            }
+        }
+        Ok(rows)
     }
 }
