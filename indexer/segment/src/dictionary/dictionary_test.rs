@@ -77,6 +77,30 @@ proptest! {
             prop_assert!(from.next().expect("sound pages").is_none());
         }
     }
+
+    #[test]
+    fn a_substring_search_visits_every_key_with_the_text(
+        keys in proptest::collection::vec((key(), any::<u8>(), any::<u32>()), 1..400),
+        cuts in proptest::collection::vec((any::<[prop::sample::Index; 2]>(), 1..7_usize), 20),
+    ) {
+        let entries = placed(keys);
+        let (dictionary, _) = written(&entries, true);
+        let keys = Vec::from_iter(entries.keys().cloned());
+        for ([key, start], length) in cuts {
+            let (prefix, rest) = key.get(&keys).split_at(1);
+            let text = Vec::from_iter(rest.iter().skip(start.index(rest.len() + 1)).take(length).copied());
+            let has_text = |key: &Vec<u8>| memchr::memmem::find(&key[1..], &text).is_some();
+            let mut visited = Vec::new();
+            let mut visit = |key: &[u8], _| {
+                visited.push(key.to_vec());
+                Ok(())
+            };
+            dictionary.containing(prefix, &text, &mut visit).expect("sound pages");
+            visited.retain(has_text);
+            let wanted = keys.iter().filter(|key| key.starts_with(prefix) && has_text(key));
+            prop_assert_eq!(visited, Vec::from_iter(wanted.cloned()));
+        }
+    }
 }
 
 #[test]
