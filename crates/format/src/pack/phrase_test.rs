@@ -118,20 +118,33 @@ fn a_control_sequence_continues_after_a_value() {
     let words = words_of(b"2 10");
     assert_eq!(lines.each_ref().map(|line| PhraseFinder::new(&words).is_in_line(line)), [true, false]);
     let chunk = stored(&lines, StorageVersion::V3);
-    assert!(!chunk.bodies().unwrap().rows_with_phrase(&words, &Block::FULL).unwrap().found.contains(1));
+    let matches = chunk.bodies().unwrap().rows_with_phrase(&words, &Block::FULL).unwrap();
+    // The first row is undecided only because it shares the column with the second.
+    assert_eq!(Vec::from_iter(matches.undecided.iter()), [0, 1]);
 }
 
 #[test]
 fn a_copy_is_limited_in_size() {
+    let key = |number: u8| String::from_iter([b'a' + number / 10, b'a' + number % 10].map(char::from));
     let line = |row: u64| {
-        let key = |number: u8| String::from_iter([b'a' + number / 10, b'a' + number % 10].map(char::from));
         let fields =
             (0..60).map(|number| format!("{}={}", key(number), row * row % (u64::from(number) + 900)));
         Vec::from_iter(fields).join(" ").into_bytes()
     };
-    let chunk = stored(&Vec::from_iter((0..1_300).map(line)), StorageVersion::V3);
-    chunk.bodies().unwrap().rows_with_phrase(&words_of(b"ah 1"), &Block::FULL).unwrap();
-    assert!(SearchedColumns::copy_of(&chunk, None).is_some());
+    let pack = Opened::new(&pack_of(&[rows_of(&Vec::from_iter((0..1_300).map(line)))], StorageVersion::V3));
+    let words = |number| [key(number), "1".to_owned()];
+    let mut copy: Option<SearchedColumns> = None;
+    let mut has_first = Vec::new();
+    for number in 0..60 {
+        let chunk = pack.stored(0);
+        chunk.bodies().unwrap().rows_with_phrase(&words(number), &Block::FULL).unwrap();
+        copy = SearchedColumns::copy_of(&chunk, copy.as_ref());
+        let copy = copy.as_ref().unwrap();
+        assert!(copy.rows_with_phrase(&words(number), &Block::FULL).is_some());
+        has_first.push(copy.rows_with_phrase(&words(0), &Block::FULL).is_some());
+    }
+    assert_eq!([has_first[1], has_first[59]], [true, false]);
+    let chunk = pack.stored(0);
     chunk.bodies().unwrap().read(0, &mut Vec::new()).unwrap();
     assert!(SearchedColumns::copy_of(&chunk, None).is_none());
 }
