@@ -19,6 +19,7 @@ use crate::compress::decompress;
 use crate::rows::ROWS_BYTES_MAX;
 use crate::wire::{DecodeError, WireReader, put_bytes};
 use bytes::Bytes;
+use siltstone_core::bitmap::Block;
 use siltstone_core::pattern::Alphabet;
 use std::hint::select_unpredictable;
 use std::ops::Range;
@@ -303,11 +304,15 @@ impl ChunkBodies {
         (0..self.columns.len() as u16).map(Some).chain([None])
     }
 
-    /// Returns whether each field has a value in a place that is accepted.
-    pub(super) fn columns_with(&self, accepts: impl Fn(ValuePlace) -> bool) -> Vec<bool> {
+    /// Returns for each field whether one of some rows has its value in a place that is accepted.
+    pub(super) fn columns_with(&self, rows: &Block, accepts: impl Fn(ValuePlace) -> bool) -> Vec<bool> {
         let is_accepted = ValuePlace::ALL.map(accepts);
-        let mut found = vec![false; self.columns.len()];
-        for (number, place) in self.layouts.iter().flatten() {
+        let (mut is_used, mut found) = (vec![false; self.layouts.len()], vec![false; self.columns.len()]);
+        for id in rows.iter().filter_map(|row| self.layout_ids.get(usize::from(row))) {
+            is_used[usize::from(*id)] = true;
+        }
+        let used = self.layouts.iter().zip(is_used).filter(|(_, is_used)| *is_used);
+        for (number, place) in used.flat_map(|(layout, _)| layout) {
             found[usize::from(*number)] |= is_accepted[*place as usize];
         }
         found

@@ -240,6 +240,10 @@ proptest! {
                 let found = chunk.bodies().unwrap().rows_containing(&substring, &Block::FULL).unwrap();
                 prop_assert_eq!(chunk.bodies().unwrap().rows_containing(&substring, &found), Ok(found));
                 prop_assert_eq!(&Vec::from_iter(&found), &wanted, "{}", text.escape_ascii());
+                for row in wanted.iter().copied().step_by(3) {
+                    let alone = chunk.bodies().unwrap().rows_containing(&substring, &Block::from_iter([row]));
+                    prop_assert!(alone.unwrap().contains(row), "row {}: {}", row, text.escape_ascii());
+                }
             }
         }
     }

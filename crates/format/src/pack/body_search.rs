@@ -8,6 +8,7 @@ use super::windows::RowMatches;
 use crate::rows::ROWS_BYTES_MAX;
 use crate::wire::DecodeError;
 use siltstone_core::bitmap::Block;
+use std::collections::VecDeque;
 
 impl ChunkBodies {
     /// Returns the rows that have a matching variable. Columns whose variables are all too short are not
@@ -71,10 +72,16 @@ impl ChunkBodies {
             true => RowMatches::default(),
             false => self.search_windows(&mut search, substring.len(), wanted)?,
         };
-        let fits = self.columns_with(|place| substring.fits_in(place));
-        for column in self.all_columns().filter(|column| column.is_none_or(|at| fits[usize::from(at)])) {
-            let patterns = || Ok(&*self.patterns(column)?.bytes);
-            if !substring.fits_in_patterns(self.column(column).variable_bytes_max, patterns)? {
+        let fits = self.columns_with(wanted, |place| substring.fits_in(place));
+        let columns = self.all_columns().filter(|column| column.is_none_or(|at| fits[usize::from(at)]));
+        // Any column with variables may have a word, but those with it in a pattern usually have all matches.
+        let mut waiting = VecDeque::from_iter(columns.map(|column| (column, false)));
+        while let Some((column, is_deferred)) = waiting.pop_front()
+            && wanted.0.iter().zip(matches.found.0).any(|(wanted, found)| wanted & !found != 0)
+        {
+            let variable_bytes_max = if is_deferred { self.column(column).variable_bytes_max } else { 0 };
+            if !substring.fits_in_patterns(variable_bytes_max, || Ok(&*self.patterns(column)?.bytes))? {
+                waiting.extend((!is_deferred).then_some((column, true)));
                 continue;
             }
             let found = self.values(column)?.containing(substring);

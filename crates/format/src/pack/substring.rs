@@ -134,6 +134,16 @@ impl WindowSearch for CrossingSearch<'_> {
         let Substring { of_bytes, of_places, .. } = self.substring;
         let pattern = self.substring.fold(pattern, &mut self.folded);
         let mut of_fields = fields.iter().map(|(_, place)| of_places[*place as usize]);
+        // A crossing match has both a value and a byte next to it.
+        let units = |at: usize| match pattern.get(at) {
+            Some(&VALUE_MARKER) => u64::MAX,
+            byte => byte.map_or(0, |byte| of_bytes[usize::from(*byte)]),
+        };
+        let may_cross =
+            |(at, own): (usize, u64)| units(at.wrapping_sub(1)) << 1 & own | own << 1 & units(at + 1) != 0;
+        if !memchr::memchr_iter(VALUE_MARKER, pattern).zip(of_fields.clone()).any(may_cross) {
+            return Ok(Some(pattern));
+        }
         for (at, byte) in pattern.iter().enumerate() {
             match *byte {
                 VALUE_MARKER => {
