@@ -218,8 +218,12 @@ pub(crate) fn decode(
     version: u32,
     mut each: impl FnMut(u32, u32) -> bool,
 ) -> Result<(), SegmentError> {
-    let chunks = chunks.max(1) as u64;
-    for_each_value(page, version, 0, |value| each((value / chunks) as u32, (value % chunks) as u32))
+    let (chunks, mut is_valid) = (chunks.max(1) as u64, true);
+    for_each_value(page, version, 0, |value| {
+        is_valid = value / chunks < hashes_end(version);
+        is_valid && each((value / chunks) as u32, (value % chunks) as u32)
+    })?;
+    is_valid.then_some(()).ok_or(SegmentError::corrupt(BLOCK, "a hash is out of range"))
 }
 
 /// Returns the ordinals of the chunks that a page has for a hash.
@@ -325,6 +329,12 @@ mod tests {
     fn a_key_that_most_chunks_have_takes_few_bits() {
         let entries = (0..10).flat_map(|key| (0..100).map(move |ordinal| id_entry(key << 18, ordinal)));
         assert!(encode(entries.collect(), 100, 4).bytes.len() < 1_000 * 3 / 8);
+    }
+
+    #[test]
+    fn a_hash_that_belongs_to_no_page_is_rejected() {
+        let is_valid = |hash| decode(&encode(vec![id_entry(hash, 0)], 1, 3).bytes, 1, 4, |_, _| true).is_ok();
+        assert!(is_valid(PATTERNS_END - 1) && !is_valid(PATTERNS_END));
     }
 
     #[test]
