@@ -29,6 +29,7 @@ const DEFAULT_INDEX: u64 = 0;
 
 const HAS_PROSE: u8 = 1;
 const HAS_ATTRIBUTE_NAMES: u8 = 2;
+const HAS_PRECEDING_LETTERS: u8 = 4;
 
 /// The blocks that every search decodes. They are adjacent, so that one request reads them.
 pub(crate) const TABLE_BLOCKS: [BlockKind; 3] =
@@ -55,6 +56,8 @@ pub(crate) struct SegmentSummary {
     pub(crate) tokens: u64,
     /// Whether words within attributes may be indexed.
     pub(crate) may_have_prose: bool,
+    /// Whether the id filter has the letters before numbers, for all chunks.
+    pub(crate) has_preceding_letters: bool,
     /// The names of all attributes, unless there are many or the version does not list them.
     pub(crate) attribute_names: Option<BTreeSet<String>>,
 }
@@ -96,6 +99,7 @@ impl SegmentSummary {
         footer.extend_from_slice(&meta);
         footer.push(
             if self.may_have_prose { HAS_PROSE } else { 0 }
+                | if self.has_preceding_letters { HAS_PRECEDING_LETTERS } else { 0 }
                 | if self.attribute_names.is_some() { HAS_ATTRIBUTE_NAMES } else { 0 },
         );
         if let Some(names) = &self.attribute_names {
@@ -198,6 +202,7 @@ impl SegmentFooter {
         let (mut summary, rows) = read_meta(&mut cursor, version, namespace)?;
         let flags = cursor.u8()?;
         summary.may_have_prose = flags & HAS_PROSE != 0;
+        summary.has_preceding_letters = flags & HAS_PRECEDING_LETTERS != 0;
         if flags & HAS_ATTRIBUTE_NAMES != 0 {
             let names = (0..cursor.count()?)
                 .map(|_| cursor.bytes().map(|name| String::from_utf8_lossy(name).into_owned()));
@@ -380,6 +385,7 @@ fn read_meta(
             analyzer_version,
             tokens,
             may_have_prose: true,
+            has_preceding_letters: false,
             attribute_names: None,
         },
         rows,

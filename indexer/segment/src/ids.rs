@@ -96,6 +96,36 @@ pub(crate) fn short_decimal(text: &[u8], token: Range<usize>) -> Option<(u8, boo
 /// The lengths of span and trace ids. Without longer numbers, a substring of this length is a whole token.
 pub(crate) const ID_LENGTHS: [usize; 2] = [16, 32];
 
+/// The lengths in [`FilterKey::After`]. Shorter numbers cannot extend a selective one, and longer ones count
+/// as the last length, which is that of a 64-bit integer.
+pub(crate) const AFTER_LENGTHS: Range<usize> = 6..21;
+
+/// The last three letters before a number, such as those of `INV` in `INV-2026-0001234`. Hexadecimal digits
+/// are skipped, because those of ids would give every number its own letters.
+#[derive(Clone, Copy)]
+pub(crate) struct PrecedingLetters(u32);
+
+impl PrecedingLetters {
+    /// The limit on their distance from the number, which keeps indexing linear in a list of numbers.
+    const DISTANCE_MAX: usize = 32;
+
+    /// Finds them in the pieces of the text before a number, which are ordered from last to first.
+    #[inline]
+    pub(crate) fn of<'a>(pieces: impl IntoIterator<Item = &'a [u8]>) -> Option<Self> {
+        let (mut letters, mut left) = (0_u32, Self::DISTANCE_MAX);
+        for piece in pieces {
+            for byte in piece.iter().rev().take(left).filter(|byte| matches!(*byte | 0x20, b'g'..=b'z')) {
+                letters = letters << 8 | u32::from(*byte);
+                if letters >= 1 << 16 {
+                    return Some(Self(letters));
+                }
+            }
+            left = left.checked_sub(piece.len())?;
+        }
+        None
+    }
+}
+
 /// What the filter records of a chunk. Version 3 has only tokens.
 #[derive(Clone, Copy)]
 pub(crate) enum FilterKey<'a> {
@@ -107,6 +137,8 @@ pub(crate) enum FilterKey<'a> {
     Pattern(PatternHash),
     /// A number that is longer than one of [`ID_LENGTHS`].
     Longer(usize),
+    /// A number of one of [`AFTER_LENGTHS`] after some letters.
+    After(PrecedingLetters, usize),
 }
 
 impl FilterKey<'_> {
@@ -122,6 +154,10 @@ impl FilterKey<'_> {
             Self::Token(token) => xxh3_64(token),
             Self::Address(octets) => xxh3_64_with_seed(&octets.to_be_bytes(), 1),
             Self::Longer(length) => xxh3_64_with_seed(&[length as u8], 2),
+            // Adjacent hashes nearly always share a page.
+            Self::After(PrecedingLetters(letters), length) => {
+                (xxh3_64_with_seed(&letters.to_le_bytes()[..3], 3) >> 33) + length as u64
+            }
         };
         hash as u32 % HASHED_END
     }

@@ -45,6 +45,10 @@ fn memory(chunks: Vec<ChunkOfEntries>, formats: Formats) -> Memory {
     case(chunks).memory(formats)
 }
 
+fn contains(text: &str) -> Expr {
+    Expr::Contains(Needle { text: text.to_owned(), ignores_case: false })
+}
+
 fn golden(version: u32) -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/golden").join(format!("segment-v{version}.bin"))
 }
@@ -136,12 +140,7 @@ fn a_segment_of_version_4_is_read() {
         crate::common::referee::pattern_of(line.as_bytes()),
         siltstone_line::pattern_of_line(line.as_bytes()).0,
     ];
-    let texts = [
-        term("77001"),
-        phrase(&["10", "2", "3", "4"]),
-        phrase(&["green", "leaf"]),
-        Expr::Contains(Needle { text: "nsec".to_owned(), ignores_case: false }),
-    ];
+    let texts = [term("77001"), phrase(&["10", "2", "3", "4"]), phrase(&["green", "leaf"]), contains("nsec")];
     for expr in texts.into_iter().chain(ids.map(|id| Expr::Patterns([id].into()))) {
         assert_eq!(source.count(&expr).unwrap(), 1, "{expr}");
     }
@@ -159,8 +158,13 @@ fn check_paged(version: u32, formats: Formats, more: &[&str]) -> SegmentLeaf {
             .zip(bodies.iter().chain(more))
             .map(|(id, body)| ChunkOfEntries { id, rows: vec![(0, row(1, body))] }),
     );
+    chunks.push(ChunkOfEntries { id: 99, rows: vec![(0, row(1, "child of 4bf92f00"))] });
     let memory = memory(chunks, formats);
-    let bytes = golden_bytes(&format!("segment-v{version}.bin"), || memory.build(|_| true).bytes);
+    let bytes = golden_bytes(&format!("segment-v{version}.bin"), || memory.build(|id| id.0 < 99).bytes);
+    // Unlike a new segment, the golden one has no keys for the letters before numbers.
+    let parts = [memory.build(|id| id.0 == 99), SegmentBytes { bytes: bytes.clone(), footer_at: 0 }];
+    let merged = siltstone_segment::merge(&parts.map(|part| memory.reader(part)).each_ref()).unwrap();
+    assert_eq!(memory.source(merged).count(&contains("child of 4bf92f")).unwrap(), 2);
     let whole = source(version, &memory);
     // The footer's length precedes the final magic.
     let footer_at =
@@ -173,7 +177,8 @@ fn check_paged(version: u32, formats: Formats, more: &[&str]) -> SegmentLeaf {
             (term("4bf92f3577b34da7"), 0),
             (phrase(&["span", "550e8400", "e29b"]), 1),
             (Expr::Text(Text::Prefix("4466".to_owned())), 1),
-            (Expr::Contains(Needle { text: "ERROR".to_owned(), ignores_case: false }), 1),
+            (contains("ERROR"), 1),
+            (contains("child of 4bf92f"), 1),
             (Expr::Contains(Needle { text: "F3577".to_owned(), ignores_case: true }), 2),
             (field("trace", Predicate::Equals(Literal::bare("4BF92F3577B34DA6"))), 1),
             (field("took", Predicate::Range(Bound::Excluded(Number::Int(12)), Bound::Unbounded)), 1),
@@ -238,6 +243,28 @@ fn the_impacts_of_version_4_are_written_and_read() {
             assert_eq!(statistics.row_frequencies, [rows]);
             let ranking = Ranking { terms: &terms, statistics: &statistics, limit: 1, threshold: None };
             assert_eq!(source.top_k(&term("tea"), &ranking).unwrap()[0].position.address.as_u64(), 40);
+        }
+    }
+}
+
+#[test]
+fn the_letters_before_a_number_select_the_chunks_that_may_extend_it() {
+    let invoices = ["0001234", "0001235", "00012345", "00012360000000000000000"];
+    let chunk = |(id, invoice)| {
+        let body = format!("sent INV-2026-{invoice} in trace 4bf92f3577b34da6");
+        ChunkOfEntries { id, rows: vec![(0, row(1, &body))] }
+    };
+    let memory = memory((0..).zip(invoices).map(chunk).collect(), Formats::V3);
+    let bytes = golden_bytes("segment-v4-letters.bin", || memory.build(|_| true).bytes);
+    let halves = [0, 1].map(|half| memory.reader(memory.build(|id| id.0 % 2 == half)));
+    for segment in
+        [SegmentBytes { bytes, footer_at: 0 }, siltstone_segment::merge(&halves.each_ref()).unwrap()]
+    {
+        let source = memory.source(segment);
+        for (number, candidates, matches) in [("0001234", 3, 2), ("0001236", 2, 1), ("00012345", 2, 1)] {
+            let expr = contains(&format!("INV-2026-{number}"));
+            let found = (source.explain(&expr).unwrap().rows, source.count(&expr).unwrap());
+            assert_eq!(found, (candidates, matches), "{expr}");
         }
     }
 }

@@ -172,6 +172,35 @@ fn ids_and_addresses_are_searched_in_one_chunk() {
     }
 }
 
+proptest! {
+    #[test]
+    fn substrings_that_end_within_a_number_are_found(
+        lines in prop::collection::vec(
+            concat!(
+                r"((SKU|id|x|z1|ſ|\u{212a}|é|\\n|\\u0074|\x10|\x11|[1a]{4}|1{13})?[ =-]){1,6}",
+                r"([12]{5,7}z?|[1aA]{8,9}|[12]{19,22})( x)?"
+            ),
+            1..5,
+        ),
+    ) {
+        let chunks = lines.iter().map(|line| vec![line.clone().into_bytes()]);
+        let memory = case_of(chunks.collect()).memory(Formats::V3);
+        let segment = memory.source(memory.build(|_| true));
+        for line in &lines {
+            let ends = [0, 1, 2, 3, 14].map(|cut| line.floor_char_boundary(line.len().saturating_sub(cut)));
+            let starts = |end: usize| line[..end].char_indices().map(move |(start, _)| start..end);
+            for text in ends.into_iter().flat_map(starts).map(|range| &line[range]) {
+                let count = |text: &str, ignores_case| {
+                    segment.count(&Expr::Contains(Needle { text: text.to_owned(), ignores_case })).unwrap()
+                };
+                let wanted = lines.iter().filter(|line| line.contains(text)).count() as u64;
+                prop_assert_eq!(count(text, false), wanted, "{:?}", text);
+                prop_assert!(count(&text.to_ascii_lowercase(), true) >= wanted, "{:?}", text);
+            }
+        }
+    }
+}
+
 #[test]
 fn epoch_times_are_found_inside_and_outside_their_chunks_time_range() {
     let numbers =

@@ -103,6 +103,7 @@ pub(super) fn finish(builder: SegmentBuilder) -> Result<SegmentBytes, SegmentErr
         analyzer_version: ANALYZER_VERSION,
         tokens: builder.length,
         may_have_prose: true,
+        has_preceding_letters: is_masked,
         attribute_names: None,
     };
     let (chunks, cells, irregular) = (&*layout.chunks, &*layout.cells, &builder.irregular);

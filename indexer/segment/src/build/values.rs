@@ -3,8 +3,8 @@
 
 use super::{Occurrence, SegmentBuilder};
 use crate::ids::{
-    FilterKey, ID_BYTES_MIN, ID_LENGTHS, epoch_seconds, id_entry, is_number, is_number_at, is_selective,
-    is_time_of, short_decimal,
+    AFTER_LENGTHS, FilterKey, ID_BYTES_MIN, ID_LENGTHS, PrecedingLetters, epoch_seconds, id_entry, is_number,
+    is_number_at, is_selective, is_time_of, short_decimal,
 };
 use crate::key;
 use crate::wire::VERSION;
@@ -240,21 +240,36 @@ impl ChunkIndexer<'_, '_> {
                 }
             } else {
                 octets.count = 0;
-                self.add_plain(range, bytes.get(self.slots[slot] as usize + 1) == Some(&b'-'));
+                self.add_plain(range, index, pattern.slots.start..slot + 1);
             }
         }
         length
     }
 
-    /// Adds a variable that is one token, except for its case.
+    /// Adds a variable that is one token, except for its case. `slots` are those of its row up to its own.
     #[inline(never)]
-    fn add_plain(&mut self, range: Range<usize>, is_before_dash: bool) {
+    fn add_plain(&mut self, range: Range<usize>, index: usize, slots: Range<usize>) {
         let text = self.lowercase;
         if !is_number_at(text, range.clone()) {
             return self.add_token(text, range);
         }
         let token = &text[range];
         self.add_number(token);
+        if token.len() < AFTER_LENGTHS.start {
+            return;
+        }
+        let (rows, slots) = (self.rows, &self.slots[slots]);
+        let pattern = &*rows.pattern(index).bytes;
+        let is_before_dash = slots.last().is_some_and(|at| pattern.get(*at as usize + 1) == Some(&b'-'));
+        let before = (0..slots.len()).rev().flat_map(|slot| match slot.checked_sub(1) {
+            Some(last) => {
+                [&pattern[slots[last] as usize + 1..slots[slot] as usize], rows.variable_of(index, last)]
+            }
+            None => [&pattern[..slots[slot] as usize], &[]],
+        });
+        if let Some(letters) = PrecedingLetters::of(before) {
+            self.add_to_filter(FilterKey::After(letters, token.len().min(AFTER_LENGTHS.end - 1)));
+        }
         if is_before_dash && token.len() > ID_BYTES_MIN {
             self.add_to_filter(FilterKey::Token(&token[token.len() - ID_BYTES_MIN..]));
         }

@@ -8,7 +8,7 @@ use super::expansion::Expansion;
 use super::{Evaluator, MatchSet, PatternSet, RowRestriction};
 use crate::error::SegmentError;
 use crate::fetch::ChunkAccess;
-use crate::ids::{FilterKey, ID_BYTES_MIN, ID_LENGTHS, is_selective};
+use crate::ids::{AFTER_LENGTHS, FilterKey, ID_BYTES_MIN, ID_LENGTHS, PrecedingLetters, is_selective};
 use crate::key;
 use crate::needle::{NeedleFinder, NeedlePart, has_special};
 use crate::pattern_tokens::is_slot_token;
@@ -24,6 +24,14 @@ use std::sync::Arc;
 
 /// Further runs of a needle exclude little.
 const PARTS_MAX: usize = 16;
+
+/// Returns the letters that precede a needle's last run in every match. Escapes make a pattern longer than
+/// its line, and case folding can replace letters.
+fn letters_before(part: &NeedlePart, needle: &Needle) -> Option<PrecedingLetters> {
+    let before = needle.text.as_bytes().get(..needle.text.len().checked_sub(part.text.len())?)?;
+    let is_known = part.is_first && !part.is_last && !needle.ignores_case && !has_special(needle);
+    PrecedingLetters::of(is_known.then_some(before))
+}
 
 impl Evaluator<'_> {
     pub(super) fn needle_candidates(&self, needle: &Needle) -> Result<Arc<Candidates>, SegmentError> {
@@ -109,7 +117,7 @@ impl Evaluator<'_> {
         let special =
             if self.reader.is_masked() { none.clone() } else { self.listed_patterns(key::SPECIAL_PATTERNS)? };
         for part in parts.iter().take(PARTS_MAX) {
-            let Some(numbers) = self.numbers_with(part)? else {
+            let Some(numbers) = self.numbers_with(part, needle)? else {
                 is_decided = false;
                 continue;
             };
@@ -138,7 +146,7 @@ impl Evaluator<'_> {
     }
 
     /// Returns the chunks in which a token that the dictionary lacks may contain a run, or `None` for all.
-    fn numbers_with(&self, part: &NeedlePart) -> Result<Option<Vec<u32>>, SegmentError> {
+    fn numbers_with(&self, part: &NeedlePart, needle: &Needle) -> Result<Option<Vec<u32>>, SegmentError> {
         let (segment, text) = (&self.reader.segment, part.text.as_bytes());
         let is_token = segment.footer.is_in_columns(&part.text);
         let longer = match ID_LENGTHS.into_iter().rfind(|length| *length <= text.len()) {
@@ -148,6 +156,14 @@ impl Evaluator<'_> {
             _ if !is_selective(text) => return Ok(None),
             _ if part.is_whole() => None,
             _ if !self.reader.is_masked() => return Ok(None),
+            _ if segment.footer.summary.has_preceding_letters
+                && text.len() + 1 < AFTER_LENGTHS.end
+                && let Some(letters) = letters_before(part, needle) =>
+            {
+                let longer =
+                    (text.len() + 1..AFTER_LENGTHS.end).map(|length| FilterKey::After(letters, length));
+                return self.chunks_with_any(longer.chain([FilterKey::Token(text)])).map(Some);
+            }
             Some(length) => Some(FilterKey::Longer(length)),
             None if part.is_before_dash && text.len() >= ID_BYTES_MIN => {
                 Some(FilterKey::Token(&text[text.len() - ID_BYTES_MIN..]))
