@@ -35,6 +35,10 @@ def json_text(name: str) -> str:
     return f"simpleJSONExtractString(body, '{name}')"
 
 
+def captured(regex: str) -> str:
+    return f"extract(body, '{regex}')"
+
+
 def only_in(container: str, expression: str, otherwise: str = "''") -> str:
     return f"if(container = '{container}', {expression}, {otherwise})"
 
@@ -66,6 +70,13 @@ def key_and_value(v: Variant) -> Query:
         f"response_code:={code}", f"response_code = {code}", logql=f'|= `"response_code":{code}`'
     )
     return lines.count('`"key":value` as line filter')
+
+
+def key_and_text(v: Variant) -> Query:
+    country = v.text("US, DE, GB, FR, JP, BR")
+    text = f'"country":"{country}"'
+    lines = APPS.where(f"card.country:={country}", f"body LIKE '%{text}%'", logql=f"|= `{text}`")
+    return lines.count('`"key":"text"` as line filter')
 
 
 def escaped_string(v: Variant) -> Query:
@@ -190,6 +201,20 @@ TEMPLATES: list[Template] = [
     ),
     lambda v: APPS.equal("tenant", f"org-{v.near(1003)}").distinct("user.id").native_only(),
     lambda v: EDGE.largest("10 slowest requests", "duration_ms"),
+    lambda v: ALL.line_filter(v.sample(captured("(SKU-2[0-9]+)")), "order.items").newest(
+        "name and number as line filter"
+    ),
+    lambda v: ALL.substring(v.sample(captured("resourceVersion=([0-9]+)")), "requestURI").newest(
+        "number as substring"
+    ),
+    lambda v: ALL.substring(v.sample(json_text("request_id"))[9:23], "request_id").newest("middle of a UUID"),
+    lambda v: APP.line_filter(
+        v.text("viewer, editor, member, enterprise, admin, owner"), "user.roles", "user.plan"
+    ).count("value as line filter, count"),
+    key_and_text,
+    lambda v: SIDECARS.phrase(
+        v.text("200 - via_upstream, GET /v2/account, POST /v2, GET /v2/order, local default, GET /v2/invoice")
+    ).newest("common phrase, newest 1,000", 1000),
 ]
 
 # simpleJSON functions, the cheapest, find the first key of a name at any depth.
