@@ -68,8 +68,8 @@ pub(crate) fn epoch_seconds(number: &[u8]) -> Option<i64> {
         .then(|| number[..10].iter().fold(0, |seconds, digit| 10 * seconds + i64::from(digit - b'0')))
 }
 
-/// Whether a time is within a second of a chunk's timestamps. Version 4 has no entry for such a number,
-/// because the chunk is found by its time range.
+/// Whether a time is within a second of a chunk's timestamps. Version 4 has no entry for such a number's
+/// value, because the chunk is found by its time range.
 pub(crate) fn is_time_of(seconds: i64, (first_ns, last_ns): (i64, i64)) -> bool {
     (first_ns / 1_000_000_000 - 1..=last_ns / 1_000_000_000 + 1).contains(&seconds)
 }
@@ -96,9 +96,9 @@ pub(crate) fn short_decimal(text: &[u8], token: Range<usize>) -> Option<(u8, boo
 /// The lengths of span and trace ids. Without longer numbers, a substring of this length is a whole token.
 pub(crate) const ID_LENGTHS: [usize; 2] = [16, 32];
 
-/// The lengths in [`FilterKey::After`]. Shorter numbers cannot extend a selective one, and longer ones count
-/// as the last length, which is that of a 64-bit integer.
-pub(crate) const AFTER_LENGTHS: Range<usize> = 6..21;
+/// The lengths in [`FilterKey::AfterLetters`]. Shorter numbers cannot extend a selective one, and longer
+/// ones count as the last length, which is that of a 64-bit integer.
+pub(crate) const LENGTHS_AFTER_LETTERS: Range<usize> = 6..21;
 
 /// The last three letters before a number, such as those of `INV` in `INV-2026-0001234`. Hexadecimal digits
 /// are skipped, because those of ids would give every number its own letters.
@@ -137,8 +137,8 @@ pub(crate) enum FilterKey<'a> {
     Pattern(PatternHash),
     /// A number that is longer than one of [`ID_LENGTHS`].
     Longer(usize),
-    /// A number of one of [`AFTER_LENGTHS`] after some letters.
-    After(PrecedingLetters, usize),
+    /// A number of one of [`LENGTHS_AFTER_LETTERS`] after some letters.
+    AfterLetters(PrecedingLetters, usize),
 }
 
 impl FilterKey<'_> {
@@ -155,7 +155,7 @@ impl FilterKey<'_> {
             Self::Address(octets) => xxh3_64_with_seed(&octets.to_be_bytes(), 1),
             Self::Longer(length) => xxh3_64_with_seed(&[length as u8], 2),
             // Adjacent hashes nearly always share a page.
-            Self::After(PrecedingLetters(letters), length) => {
+            Self::AfterLetters(PrecedingLetters(letters), length) => {
                 (xxh3_64_with_seed(&letters.to_le_bytes()[..3], 3) >> 33) + length as u64
             }
         };

@@ -202,12 +202,34 @@ proptest! {
 }
 
 #[test]
+fn numbers_next_to_unusual_bytes_are_found_by_their_start() {
+    let lines = [
+        // The letters are 32 bytes before the number in the line, and 33 in its pattern.
+        "SKU \x10 1111111111111 11111111111 1234567",
+        "SKU é1234567",
+        "SKU 1234567é",
+        "SKU \x1b[1234567m",
+        "SKU \x1b[1m1234567",
+        r"SKU \n1234567",
+        r"SKU \u00201234567",
+    ];
+    let memory =
+        case_of(lines.iter().map(|line| vec![line.as_bytes().to_vec()]).collect()).memory(Formats::V3);
+    let segment = memory.source(memory.build(|_| true));
+    for text in lines.map(|line| &line[..line.find('7').unwrap()]) {
+        let expr = Expr::Contains(Needle { text: text.to_owned(), ignores_case: false });
+        assert_eq!(segment.count(&expr).unwrap(), 1, "{text:?}");
+    }
+}
+
+#[test]
 fn epoch_times_are_found_inside_and_outside_their_chunks_time_range() {
     let numbers =
         |seconds: i64| ["", "999", "999999", "999999999"].map(|fraction| format!("{seconds}{fraction}"));
     let times = 1_700_000_000..1_700_000_008;
-    let lines =
-        Vec::from_iter(times.clone().map(|seconds| format!(" {} ", numbers(seconds).join(" ")).into_bytes()));
+    let lines = Vec::from_iter(
+        times.clone().map(|seconds| format!("posts {} ", numbers(seconds).join(" posts ")).into_bytes()),
+    );
     let mut case = case_of(vec![lines; 3]);
     case.chunks[1].rows.iter_mut().for_each(|(_, row)| row.timestamp_ns = 1_700_000_003_500_000_000);
     let memory = case.memory(Formats::V3);
@@ -215,6 +237,12 @@ fn epoch_times_are_found_inside_and_outside_their_chunks_time_range() {
     let segment = memory.source_by_range(merge(&halves.each_ref()).unwrap());
     for number in times.flat_map(numbers) {
         let substring = Expr::Contains(Needle { text: format!(" {number} "), ignores_case: false });
+        let start = Expr::Contains(Needle {
+            text: format!("posts {}", &number[..number.len() - 1]),
+            ignores_case: false,
+        });
+        // Without its last digit, a number of seconds is the start of those in all lines.
+        assert_eq!(segment.count(&start).unwrap(), if number.len() == 10 { 24 } else { 3 }, "{start}");
         for expr in [substring, Expr::Text(Text::Term(number))] {
             assert_eq!(segment.count(&expr).unwrap(), 3, "{expr}");
         }

@@ -79,6 +79,7 @@ impl ChunkBodies {
         while let Some((column, is_deferred)) = waiting.pop_front()
             && wanted.0.iter().zip(matches.found.0).any(|(wanted, found)| wanted & !found != 0)
         {
+            // A limit of 0 excludes all matches in variables.
             let variable_bytes_max = if is_deferred { self.column(column).variable_bytes_max } else { 0 };
             if !substring.fits_in_patterns(variable_bytes_max, || Ok(&*self.patterns(column)?.bytes))? {
                 waiting.extend((!is_deferred).then_some((column, true)));

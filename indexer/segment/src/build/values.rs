@@ -3,8 +3,8 @@
 
 use super::{Occurrence, SegmentBuilder};
 use crate::ids::{
-    AFTER_LENGTHS, FilterKey, ID_BYTES_MIN, ID_LENGTHS, PrecedingLetters, epoch_seconds, id_entry, is_number,
-    is_number_at, is_selective, is_time_of, short_decimal,
+    FilterKey, ID_BYTES_MIN, ID_LENGTHS, LENGTHS_AFTER_LETTERS, PrecedingLetters, epoch_seconds, id_entry,
+    is_number, is_number_at, is_selective, is_time_of, short_decimal,
 };
 use crate::key;
 use crate::wire::VERSION;
@@ -255,7 +255,7 @@ impl ChunkIndexer<'_, '_> {
         }
         let token = &text[range];
         self.add_number(token);
-        if token.len() < AFTER_LENGTHS.start {
+        if token.len() < LENGTHS_AFTER_LETTERS.start {
             return;
         }
         let (rows, slots) = (self.rows, &self.slots[slots]);
@@ -268,7 +268,10 @@ impl ChunkIndexer<'_, '_> {
             None => [&pattern[..slots[slot] as usize], &[]],
         });
         if let Some(letters) = PrecedingLetters::of(before) {
-            self.add_to_filter(FilterKey::After(letters, token.len().min(AFTER_LENGTHS.end - 1)));
+            self.add_to_filter(FilterKey::AfterLetters(
+                letters,
+                token.len().min(LENGTHS_AFTER_LETTERS.end - 1),
+            ));
         }
         if is_before_dash && token.len() > ID_BYTES_MIN {
             self.add_to_filter(FilterKey::Token(&token[token.len() - ID_BYTES_MIN..]));

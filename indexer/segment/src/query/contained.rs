@@ -8,7 +8,9 @@ use super::expansion::Expansion;
 use super::{Evaluator, MatchSet, PatternSet, RowRestriction};
 use crate::error::SegmentError;
 use crate::fetch::ChunkAccess;
-use crate::ids::{AFTER_LENGTHS, FilterKey, ID_BYTES_MIN, ID_LENGTHS, PrecedingLetters, is_selective};
+use crate::ids::{
+    FilterKey, ID_BYTES_MIN, ID_LENGTHS, LENGTHS_AFTER_LETTERS, PrecedingLetters, is_selective,
+};
 use crate::key;
 use crate::needle::{NeedleFinder, NeedlePart, has_special};
 use crate::pattern_tokens::is_slot_token;
@@ -25,12 +27,13 @@ use std::sync::Arc;
 /// Further runs of a needle exclude little.
 const PARTS_MAX: usize = 16;
 
-/// Returns the letters that precede a needle's last run in every match. Escapes make a pattern longer than
-/// its line, and case folding can replace letters.
+/// Returns the letters that precede a needle's last run in every match. They are unknown if the case is
+/// ignored, and if the needle has bytes that take more room in a pattern.
 fn letters_before(part: &NeedlePart, needle: &Needle) -> Option<PrecedingLetters> {
-    let before = needle.text.as_bytes().get(..needle.text.len().checked_sub(part.text.len())?)?;
-    let is_known = part.is_first && !part.is_last && !needle.ignores_case && !has_special(needle);
-    PrecedingLetters::of(is_known.then_some(before))
+    if !part.is_first || part.is_last || needle.ignores_case || has_special(needle) {
+        return None;
+    }
+    PrecedingLetters::of([needle.text.as_bytes().get(..needle.text.len().checked_sub(part.text.len())?)?])
 }
 
 impl Evaluator<'_> {
@@ -157,11 +160,11 @@ impl Evaluator<'_> {
             _ if part.is_whole() => None,
             _ if !self.reader.is_masked() => return Ok(None),
             _ if segment.footer.summary.has_preceding_letters
-                && text.len() + 1 < AFTER_LENGTHS.end
+                && text.len() + 1 < LENGTHS_AFTER_LETTERS.end
                 && let Some(letters) = letters_before(part, needle) =>
             {
-                let longer =
-                    (text.len() + 1..AFTER_LENGTHS.end).map(|length| FilterKey::After(letters, length));
+                let longer = (text.len() + 1..LENGTHS_AFTER_LETTERS.end)
+                    .map(|length| FilterKey::AfterLetters(letters, length));
                 return self.chunks_with_any(longer.chain([FilterKey::Token(text)])).map(Some);
             }
             Some(length) => Some(FilterKey::Longer(length)),
