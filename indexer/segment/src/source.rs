@@ -20,12 +20,6 @@ impl SegmentKey {
         matches!(self.0, Derived::TokenIndex(_))
     }
 
-    /// Whether the value is a part of a decoded chunk, which saves much less time per byte than a column.
-    #[must_use]
-    pub const fn is_chunk_data(&self) -> bool {
-        matches!(self.0, Derived::SearchedColumns(_))
-    }
-
     /// Whether the value is the result of a part of a query, and of no use to other queries.
     #[must_use]
     pub const fn is_result(&self) -> bool {

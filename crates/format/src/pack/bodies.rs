@@ -13,6 +13,7 @@ use super::meta::get_meta_timestamps;
 use super::pattern_list::PatternList;
 use super::patterns::PackPatterns;
 use super::streams::STREAMS;
+use super::substring::{VariableBounds, letters_of};
 use super::texts::TextList;
 use crate::columns::width_of;
 use crate::compress::decompress;
@@ -39,12 +40,21 @@ pub struct ChunkBodies {
     meta: Bytes,
     timestamps_ns: OnceLock<Vec<i64>>,
     flags: u8,
-    layouts: Vec<RowLayout>,
+    layouts: Arc<[RowLayout]>,
     layout_ids: Vec<u16>,
     skeletons: StoredColumn,
     columns: Vec<StoredColumn>,
-    /// Whether this is a [copy of the decoded parts](Self::decoded_parts).
+    /// Whether this is a [copy of the decoded parts](DecodedParts).
     is_partial_copy: bool,
+}
+
+/// The decoded parts of a chunk's bodies. Most columns have none, and take only a few bytes.
+#[derive(Debug)]
+pub(super) struct DecodedParts {
+    layouts: Arc<[RowLayout]>,
+    layout_ids: Vec<u16>,
+    /// In the order of [`ChunkBodies::all_columns`].
+    columns: Vec<(VariableBounds, Option<Box<StoredColumn>>)>,
 }
 
 /// A piece of a column: uncompressed in the head, or a compressed block.
@@ -55,7 +65,7 @@ struct Piece {
     code: u32,
 }
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct StoredColumn {
     name: Range<usize>,
     bounds: Option<NumberBounds>,
@@ -69,6 +79,7 @@ pub(super) struct StoredColumn {
     values: OnceLock<Arc<TextList>>,
     codes: OnceLock<Vec<u16>>,
     has_ascii_variables: OnceLock<bool>,
+    variable_letters: OnceLock<u32>,
 }
 
 /// How a chunk stores a field.
@@ -163,6 +174,7 @@ impl ChunkBodies {
         let ids = indexes(&ids, rows, patterns.len(), false)?;
         let skeletons = StoredColumn {
             variable_bytes_max: usize::MAX,
+            variable_letters: u32::MAX.into(),
             values: Arc::new(TextList::open(&patterns, &ids, streams, &|| Ok(Vec::new()))?).into(),
             patterns: Arc::new(patterns).into(),
             pattern_ids: ids.into(),
@@ -171,7 +183,7 @@ impl ChunkBodies {
         };
         Ok(Self {
             flags: HAS_OTHER_FIELDS,
-            layouts: vec![Vec::new()],
+            layouts: Arc::new([Vec::new()]),
             layout_ids: vec![0; rows],
             skeletons,
             ..Self::default()
@@ -236,7 +248,7 @@ impl ChunkBodies {
     pub fn rows_to_parse(&self, name: &str) -> Result<Vec<u16>, DecodeError> {
         let mut rows = Vec::new();
         if siltstone_line::is_timing_field(name) {
-            let name_of = |number: u16| &self.head[self.column(Some(number)).name.clone()];
+            let name_of = |number: u16| self.name(Some(number));
             let is_access = |(number, place): &(u16, ValuePlace)| match place {
                 ValuePlace::Skeleton => {
                     str::from_utf8(name_of(*number)).is_ok_and(siltstone_line::is_access_field)
@@ -333,42 +345,69 @@ impl ChunkBodies {
         decoded(&column.has_ascii_variables, check).copied()
     }
 
-    /// Returns a copy of the parts that are decoded here or in an earlier copy of this chunk, and its size.
-    /// Reading any other part of the copy fails. Returns `None` once the copy exceeds `bytes_max`.
-    pub(super) fn decoded_parts(&self, earlier: Option<&Self>, bytes_max: usize) -> Option<(Self, usize)> {
+    pub(super) fn name(&self, number: Option<u16>) -> &[u8] {
+        &self.head[self.column(number).name.clone()]
+    }
+
+    /// Returns how many of a column's patterns and values are still encoded.
+    pub(super) fn encoded_parts(&self, number: Option<u16>) -> u8 {
+        let column = self.column(number);
+        u8::from(column.patterns.get().is_none()) + u8::from(column.values.get().is_none())
+    }
+
+    /// Returns what the variables of a column may be, without decompressing any of them.
+    pub(super) fn variable_bounds(&self, number: Option<u16>) -> VariableBounds {
+        let column = self.column(number);
+        let [.., hex, _, text] = &column.pieces;
+        let letters = *column.variable_letters.get_or_init(|| {
+            // Some other characters fold to ASCII letters.
+            let text = self.small_piece(text).filter(|text| text.is_ascii());
+            text.map_or(u32::MAX, letters_of) | letters_of(if hex.code == 0 { b"" } else { b"abcdef" })
+        });
+        VariableBounds { bytes_max: column.variable_bytes_max, letters }
+    }
+
+    /// Returns the size of the decoded values, and that of all decoded parts.
+    pub(super) fn decoded_bytes(&self) -> (usize, usize) {
+        let decoded =
+            self.all_columns().map(|number| self.column(number)).filter(|column| column.is_decoded());
+        decoded.fold((0, 0), |(values, all), column| {
+            (values + column.value_bytes(), all + column.memory_bytes())
+        })
+    }
+
+    /// Copies the parts that are decoded here or in an earlier copy of this chunk, and returns their size.
+    /// Returns `None` once they exceed `bytes_max`.
+    pub(super) fn decoded_parts(
+        &self,
+        earlier: Option<&DecodedParts>,
+        bytes_max: usize,
+    ) -> Option<(DecodedParts, usize)> {
         fn either<T: Clone>(own: &OnceLock<T>, other: &OnceLock<T>) -> OnceLock<T> {
             if own.get().is_some() { own.clone() } else { other.clone() }
         }
-        let mut bytes = size_of::<Self>() + size_of_val(&*self.layout_ids);
+        let mut columns = Vec::with_capacity(self.columns.len() + 1);
+        let mut bytes = size_of::<DecodedParts>() + size_of_val(&*self.layout_ids);
+        bytes += size_of_val(columns.spare_capacity_mut());
         bytes +=
             self.layouts.iter().map(|layout| size_of_val(layout) + size_of_val(&**layout)).sum::<usize>();
-        let mut copy = |number: Option<u16>| {
-            let (own, other) = (self.column(number), earlier.unwrap_or(self).column(number));
-            let copy = StoredColumn {
+        for (index, number) in self.all_columns().enumerate() {
+            let own = self.column(number);
+            let other = earlier.and_then(|earlier| earlier.columns.get(index)?.1.as_deref()).unwrap_or(own);
+            let copy = (own.is_decoded() || other.is_decoded()).then(|| StoredColumn {
                 patterns: either(&own.patterns, &other.patterns),
                 pattern_ids: either(&own.pattern_ids, &other.pattern_ids),
                 values: either(&own.values, &other.values),
                 codes: either(&own.codes, &other.codes),
                 has_ascii_variables: either(&own.has_ascii_variables, &other.has_ascii_variables),
-                variable_bytes_max: own.variable_bytes_max,
                 ..StoredColumn::default()
-            };
-            let numbers = [&copy.pattern_ids, &copy.codes].into_iter().filter_map(OnceLock::get);
-            bytes += size_of::<StoredColumn>()
-                + numbers.map(|numbers| size_of_val(&**numbers)).sum::<usize>()
-                + copy.patterns.get().map_or(0, |patterns| patterns.memory_bytes())
-                + copy.values.get().map_or(0, |values| values.memory_bytes());
-            (bytes <= bytes_max).then_some(copy)
-        };
-        let parts = Self {
-            skeletons: copy(None)?,
-            columns: (0..self.columns.len() as u16).map(Some).map(copy).collect::<Option<_>>()?,
-            layouts: self.layouts.clone(),
-            layout_ids: self.layout_ids.clone(),
-            is_partial_copy: true,
-            ..Self::default()
-        };
-        Some((parts, bytes))
+            });
+            bytes += copy.as_ref().map_or(0, StoredColumn::memory_bytes);
+            (bytes <= bytes_max).then_some(())?;
+            columns.push((self.variable_bounds(number), copy.map(Box::new)));
+        }
+        let (layouts, layout_ids) = (Arc::clone(&self.layouts), self.layout_ids.clone());
+        Some((DecodedParts { layouts, layout_ids, columns }, bytes))
     }
 
     const fn check_has_pieces(&self) -> Result<(), DecodeError> {
@@ -381,11 +420,16 @@ impl ChunkBodies {
 
     fn piece(&self, piece: &Piece) -> Result<Vec<u8>, DecodeError> {
         self.check_has_pieces()?;
-        let (start, length) = (piece.start as usize, piece.code as usize >> 1);
-        match piece.code & 1 {
-            1 => decompress(BLOCK, &self.blocks[start..][..length]),
-            _ => Ok(self.head[self.pieces_at + start..][..length].to_vec()),
+        match self.small_piece(piece) {
+            Some(bytes) => Ok(bytes.to_vec()),
+            None => decompress(BLOCK, &self.blocks[piece.start as usize..][..piece.code as usize >> 1]),
         }
+    }
+
+    /// Returns a piece if it is in the head.
+    fn small_piece(&self, piece: &Piece) -> Option<&[u8]> {
+        (piece.code & 1 == 0)
+            .then(|| &self.head[self.pieces_at + piece.start as usize..][..piece.code as usize >> 1])
     }
 
     #[inline]
@@ -511,6 +555,46 @@ impl ChunkBodies {
             Ok(codes)
         } else {
             Err(corrupt("a value number is out of range"))
+        }
+    }
+}
+
+impl StoredColumn {
+    /// Whether any part is decoded. Pattern numbers and values need the patterns.
+    fn is_decoded(&self) -> bool {
+        self.patterns.get().is_some()
+            || self.codes.get().is_some()
+            || self.has_ascii_variables.get().is_some()
+    }
+
+    fn memory_bytes(&self) -> usize {
+        let numbers = [&self.pattern_ids, &self.codes].into_iter().filter_map(OnceLock::get);
+        size_of::<Self>()
+            + numbers.map(|numbers| size_of_val(&**numbers)).sum::<usize>()
+            + self.patterns.get().map_or(0, |patterns| patterns.memory_bytes())
+            + self.value_bytes()
+    }
+
+    fn value_bytes(&self) -> usize {
+        self.values.get().map_or(0, |values| values.memory_bytes())
+    }
+}
+
+impl DecodedParts {
+    /// Returns bodies in which reading any other part fails.
+    pub(super) fn to_bodies(&self) -> ChunkBodies {
+        let mut columns = Vec::from_iter(self.columns.iter().map(|(bounds, decoded)| StoredColumn {
+            variable_bytes_max: bounds.bytes_max,
+            variable_letters: bounds.letters.into(),
+            ..decoded.as_deref().cloned().unwrap_or_default()
+        }));
+        ChunkBodies {
+            skeletons: columns.pop().unwrap_or_default(),
+            columns,
+            layouts: Arc::clone(&self.layouts),
+            layout_ids: self.layout_ids.clone(),
+            is_partial_copy: true,
+            ..ChunkBodies::default()
         }
     }
 }

@@ -225,6 +225,7 @@ proptest! {
         lines.extend((0..4).map(|row| format!("{} b={row} {}", "a=tea ".repeat(11), "c=pot ".repeat(9)).into()));
         let stored = [StorageVersion::V1, StorageVersion::V2, StorageVersion::V3]
             .map(|version| Opened::new(&pack_of(&[rows_of(&lines)], version)).stored(0));
+        let mut copies: [Option<super::SearchedColumns>; 3] = Default::default();
         for (([line, start], length), ignores_case) in cuts.into_iter().zip([false, true].repeat(6)) {
             let line = line.get(&lines);
             let text = Vec::from_iter(line.iter().copied().skip(start.index(line.len() + 1)).take(length));
@@ -236,8 +237,11 @@ proptest! {
             let has_text =
                 |row: &u16| memchr::memmem::find(&fold(&lines[usize::from(*row)]), &fold(&text)).is_some();
             let wanted = Vec::from_iter((0..lines.len() as u16).filter(has_text));
-            for chunk in &stored {
+            for (chunk, copy) in stored.iter().zip(&mut copies) {
                 let found = chunk.bodies().unwrap().rows_containing(&substring, &Block::FULL).unwrap();
+                let of_copy = copy.as_ref().and_then(|copy| copy.rows_containing(&substring, &Block::FULL));
+                prop_assert_eq!(of_copy.unwrap_or(found), found);
+                *copy = super::SearchedColumns::copy_of(chunk, copy.as_ref());
                 prop_assert_eq!(chunk.bodies().unwrap().rows_containing(&substring, &found), Ok(found));
                 prop_assert_eq!(&Vec::from_iter(&found), &wanted, "{}", text.escape_ascii());
                 for row in wanted.iter().copied().step_by(3) {

@@ -2,7 +2,7 @@
 
 use super::bodies::ChunkBodies;
 use super::error::corrupt;
-use super::substring::{CrossingSearch, Substring};
+use super::substring::{CrossingSearch, Substring, VariableBounds};
 use super::texts::{TextList, VariableSearch};
 use super::windows::RowMatches;
 use crate::rows::ROWS_BYTES_MAX;
@@ -76,18 +76,21 @@ impl ChunkBodies {
         let columns = self.all_columns().filter(|column| column.is_none_or(|at| fits[usize::from(at)]));
         // Any column with variables may have a word, but those with it in a pattern usually have all matches.
         let mut waiting = VecDeque::from_iter(columns.map(|column| (column, false)));
+        let mut likely = substring.likely_column.borrow_mut();
+        let order = |(column, _): &(_, bool)| (self.encoded_parts(*column), self.name(*column) != *likely);
+        waiting.make_contiguous().sort_by_cached_key(order);
         while let Some((column, is_deferred)) = waiting.pop_front()
             && wanted.0.iter().zip(matches.found.0).any(|(wanted, found)| wanted & !found != 0)
         {
-            // A limit of 0 excludes all matches in variables.
-            let variable_bytes_max = if is_deferred { self.column(column).variable_bytes_max } else { 0 };
-            if !substring.fits_in_patterns(variable_bytes_max, || Ok(&*self.patterns(column)?.bytes))? {
+            let bounds = if is_deferred { self.variable_bounds(column) } else { VariableBounds::default() };
+            if !substring.fits_in_patterns(bounds, || Ok(&*self.patterns(column)?.bytes))? {
                 waiting.extend((!is_deferred).then_some((column, true)));
                 continue;
             }
             let found = self.values(column)?.containing(substring);
             // Codes follow the order of first occurrence, so a range of them excludes most rows.
             let Some((first, last)) = found.bounds() else { continue };
+            self.name(column).clone_into(&mut likely);
             let codes = self.codes(column)?;
             for row in &Block::matching(codes, |code| code.wrapping_sub(first) <= last - first) {
                 if found.contains(codes[usize::from(row)]) {

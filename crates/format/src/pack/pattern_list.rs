@@ -48,7 +48,7 @@ impl PatternList {
     /// Opens the output of [`put_front_coded`].
     pub(super) fn open_front_coded(stored: &[u8], count_max: usize) -> Result<Self, DecodeError> {
         let mut reader = WireReader::new(BLOCK, stored);
-        let mut parts = Vec::new();
+        let mut parts = Vec::with_capacity(memchr::memchr_iter(PATTERN_END, stored).count().min(count_max));
         let (mut length, mut total) = (0, 0);
         while reader.remaining() > 0 && parts.len() < count_max {
             let shared = length - reader.varint_max(length)?;

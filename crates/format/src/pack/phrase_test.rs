@@ -150,6 +150,54 @@ fn a_copy_is_limited_in_size() {
 }
 
 #[test]
+fn a_scan_of_ids_is_not_copied() {
+    let line = |row: u64| format!("id={:032x} n={}", u128::from(row).wrapping_mul(u128::MAX / 997), row % 7);
+    let lines = Vec::from_iter((0..1_500).map(|row| line(row).into_bytes()));
+    let is_copied = |text: &str| {
+        let chunk = stored(&lines, StorageVersion::V3);
+        chunk.bodies().unwrap().rows_with_phrase(&words_of(text.as_bytes()), &Block::FULL).unwrap();
+        SearchedColumns::copy_of(&chunk, None).is_some()
+    };
+    assert_eq!(["n 3", "id 3f"].map(is_copied), [true, false]);
+}
+
+#[test]
+fn a_substring_is_not_searched_in_variables_that_lack_its_letters() {
+    let line = |row: u64| format!("n={0}-{0}-{0}-{0} unit=x{1}", row * row * 7_919, row % 2).into_bytes();
+    let lines = Vec::from_iter((1..2_000).map(line));
+    let search = |text: &str, ignores_case| {
+        let chunk = stored(&lines, StorageVersion::V3);
+        let rows = chunk
+            .bodies()
+            .unwrap()
+            .rows_containing(&Substring::new(text.as_bytes(), ignores_case), &Block::FULL);
+        (rows.unwrap().count(), SearchedColumns::copy_of(&chunk, None).is_some())
+    };
+    assert_eq!([search("1-a1", false), search("X1", true)], [(0, true), (1_000, true)]);
+    assert!(matches!(search("1-11", false), (1.., false)));
+}
+
+#[test]
+fn a_substring_is_searched_first_in_the_column_of_its_latest_match() {
+    let line = |row: usize| {
+        let [drink, role] = [["tea", "milk"][row % 2], ["owner", "admin", "guest"][row % 3]];
+        format!(r#"{{"a":"{drink}","role":"{role}","z":"{drink}"}}"#).into_bytes()
+    };
+    let lines = Vec::from_iter((0..6).map(line));
+    let [owner, admin, tea] = ["owner", "admin", "tea"].map(|text| Substring::new(text.as_bytes(), false));
+    let [owners, admins] = [[0, 3], [1, 4]].map(Block::from_iter);
+    let search = || {
+        let chunk = stored(&lines, StorageVersion::V3);
+        assert_eq!(chunk.bodies().unwrap().rows_containing(&owner, &owners), Ok(owners));
+        SearchedColumns::copy_of(&chunk, None).unwrap()
+    };
+    let [first, second] = [search(), search()];
+    assert!(second.memory_bytes() < first.memory_bytes());
+    assert_eq!(second.rows_containing(&admin, &admins), Some(admins));
+    assert_eq!(second.rows_containing(&tea, &Block::from_iter([0])), None);
+}
+
+#[test]
 fn only_phrases_and_patterns_beyond_the_limits_need_lines() {
     let line = |pairs: usize, last: &str| format!("a=x{} b={last}", " to 1".repeat(pairs)).into_bytes();
     let lines = [line(40, "tea"), line(40, "pot"), line(20_000, "tea")];

@@ -1,21 +1,27 @@
 //! The parts of a chunk that searches have decoded. Searches for other values of a field read the same few
 //! parts, and with a copy of those they need not read and open the chunk.
 
-use super::bodies::ChunkBodies;
+use super::bodies::DecodedParts;
 use super::chunk::StoredChunk;
 use super::footer::PackColumn;
 use super::substring::Substring;
 use super::windows::RowMatches;
 use siltstone_core::bitmap::Block;
 
-/// Enough for the patterns and a few columns of a chunk. Larger copies would evict many field columns, and
-/// would be evicted before their next use.
-const COPY_BYTES_MAX: usize = 96 << 10;
+/// The most that one search may add. Larger copies would evict many field columns, and would be evicted
+/// before their next use.
+const SEARCH_BYTES_MAX: usize = 64 << 10;
+
+/// A search that decodes more values is a scan of ids or numbers, which reads too many chunks to be cached.
+const VALUE_BYTES_MAX: usize = 16 << 10;
+
+/// Has room for several searches, which would otherwise replace each other's parts.
+const COPY_BYTES_MAX: usize = 2 * SEARCH_BYTES_MAX;
 
 /// Some decoded columns and patterns of a chunk. A search returns `None` if it needs any others.
 #[derive(Debug)]
 pub struct SearchedColumns {
-    bodies: ChunkBodies,
+    parts: DecodedParts,
     /// Identifies the encoding, which a rewrite of the pack may change: the body block's CRC and columns.
     encoding: (u32, usize),
     bytes: usize,
@@ -27,11 +33,15 @@ impl SearchedColumns {
     #[must_use]
     pub fn copy_of(chunk: &StoredChunk, earlier: Option<&Self>) -> Option<Self> {
         let bodies = chunk.bodies().ok()?;
+        let (value_bytes, bytes) = bodies.decoded_bytes();
+        if value_bytes > VALUE_BYTES_MAX || bytes > SEARCH_BYTES_MAX {
+            return None;
+        }
         let encoding = (chunk.entry().range(PackColumn::Body).crc32c, bodies.all_columns().count());
         let earlier = earlier.filter(|earlier| earlier.encoding == encoding);
-        let both = earlier.and_then(|earlier| bodies.decoded_parts(Some(&earlier.bodies), COPY_BYTES_MAX));
-        let (bodies, bytes) = both.or_else(|| bodies.decoded_parts(None, COPY_BYTES_MAX))?;
-        Some(Self { bodies, encoding, bytes })
+        let both = earlier.and_then(|earlier| bodies.decoded_parts(Some(&earlier.parts), COPY_BYTES_MAX));
+        let (parts, bytes) = both.or_else(|| bodies.decoded_parts(None, COPY_BYTES_MAX))?;
+        Some(Self { parts, encoding, bytes })
     }
 
     /// Returns the memory usage in bytes, which searches do not change.
@@ -40,16 +50,16 @@ impl SearchedColumns {
         self.bytes
     }
 
-    /// Like [`ChunkBodies::rows_containing`].
+    /// Like [`ChunkBodies::rows_containing`](super::ChunkBodies::rows_containing).
     #[must_use]
     pub fn rows_containing(&self, substring: &Substring, wanted: &Block) -> Option<Block> {
-        self.bodies.rows_containing(substring, wanted).ok()
+        self.parts.to_bodies().rows_containing(substring, wanted).ok()
     }
 
-    /// Like [`ChunkBodies::rows_with_phrase`], if that decides all rows.
+    /// Like [`ChunkBodies::rows_with_phrase`](super::ChunkBodies::rows_with_phrase), if that decides all rows.
     #[must_use]
     pub fn rows_with_phrase(&self, words: &[String], wanted: &Block) -> Option<Block> {
-        let RowMatches { found, undecided } = self.bodies.rows_with_phrase(words, wanted).ok()?;
+        let RowMatches { found, undecided } = self.parts.to_bodies().rows_with_phrase(words, wanted).ok()?;
         undecided.is_empty().then_some(found)
     }
 }

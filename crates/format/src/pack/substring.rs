@@ -6,6 +6,7 @@ use super::windows::{MarkedField, WindowSearch};
 use crate::wire::DecodeError;
 use memchr::memmem::Finder;
 use siltstone_core::pattern::{ESCAPE_BYTE, SLOT_BYTE, is_run, slot_count};
+use std::cell::RefCell;
 
 /// A substring to search for.
 pub struct Substring {
@@ -20,6 +21,8 @@ pub struct Substring {
     of_bytes: [u64; 256],
     /// The same for a value in each place.
     of_places: [u64; ValuePlace::ALL.len()],
+    /// The name of the column that had the latest match. In the next chunk, it usually has all matches.
+    pub(super) likely_column: RefCell<Vec<u8>>,
 }
 
 /// A substring with some of its runs replaced by slots.
@@ -32,8 +35,22 @@ pub(super) struct SubstringShape {
 /// The text that a variable must have.
 pub(super) struct VariableRun {
     pub(super) finder: Finder<'static>,
+    letters: u32,
     is_start: bool,
     is_end: bool,
+}
+
+/// What the variables of a column may be. The default excludes all variables.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct VariableBounds {
+    pub(super) bytes_max: usize,
+    /// As in [`letters_of`].
+    pub(super) letters: u32,
+}
+
+/// Returns a bit for each ASCII letter of a text, in any case.
+pub(super) fn letters_of(text: &[u8]) -> u32 {
+    text.iter().fold(0, |letters, byte| letters | u32::from(byte.is_ascii_alphabetic()) << (byte & 31))
 }
 
 impl Substring {
@@ -59,7 +76,8 @@ impl Substring {
         (0..).zip(text).for_each(|(at, byte)| of_bytes[usize::from(*byte)] |= 1 << at);
         of_bytes[usize::from(SLOT_BYTE)] = units(&|at| is_run(text[at]));
         let of_places = ValuePlace::ALL.map(|place| units(&|at| may_have(place, text, at)));
-        Self { finder: Finder::new(text).into_owned(), whole, ignores_case, shapes, of_bytes, of_places }
+        let (finder, likely_column) = (Finder::new(text).into_owned(), RefCell::default());
+        Self { finder, whole, ignores_case, shapes, of_bytes, of_places, likely_column }
     }
 
     pub(super) fn len(&self) -> usize {
@@ -103,11 +121,13 @@ impl Substring {
     /// Whether it can be within a text that has one of some concatenated patterns.
     pub(super) fn fits_in_patterns<'p>(
         &self,
-        variable_bytes_max: usize,
+        bounds: VariableBounds,
         patterns: impl Fn() -> Result<&'p [u8], DecodeError>,
     ) -> Result<bool, DecodeError> {
         let fits = |shape: &&SubstringShape| {
-            shape.runs.iter().all(|run| run.finder.needle().len() <= variable_bytes_max)
+            shape.runs.iter().all(|run| {
+                run.finder.needle().len() <= bounds.bytes_max && run.letters & !bounds.letters == 0
+            })
         };
         let mut shapes = self.shapes.iter().filter(fits).peekable();
         let mut buffer = Vec::new();
@@ -172,7 +192,8 @@ impl SubstringShape {
             let is_open = (is_first_slot && !is_start) || (is_last_slot && !is_end);
             if piece.iter().any(u8::is_ascii_digit) || (is_open && is_run(piece[0])) {
                 pattern.push(SLOT_BYTE);
-                runs.push(VariableRun { finder: Finder::new(piece).into_owned(), is_start, is_end });
+                let (finder, letters) = (Finder::new(piece).into_owned(), letters_of(piece));
+                runs.push(VariableRun { finder, letters, is_start, is_end });
             } else {
                 pattern.extend_from_slice(piece);
             }
@@ -180,11 +201,16 @@ impl SubstringShape {
         Self { finder: Finder::new(&pattern).into_owned(), runs }
     }
 
+    /// Returns the position of its first occurrence from `start` on.
+    pub(super) fn find(&self, patterns: &[u8], start: usize) -> Option<usize> {
+        Some(start + self.finder.find(patterns.get(start..)?)?)
+    }
+
     /// Returns the number of its first slot for each occurrence in a pattern without escapes.
     pub(super) fn first_slots<'a>(&'a self, pattern: &'a [u8]) -> impl Iterator<Item = usize> + 'a {
         let (mut from, mut counted, mut slots) = (0, 0, 0);
         std::iter::from_fn(move || {
-            let at = from + self.finder.find(pattern.get(from..)?)?;
+            let at = self.find(pattern, from)?;
             slots += slot_count(&pattern[counted..at]);
             // Occurrences may overlap.
             (from, counted) = (at + 1, at);

@@ -4,7 +4,7 @@ use super::error::BLOCK;
 use super::pattern_list::PatternList;
 use super::slots::{Slot, SlotReader, SlotStreams, Span, TextTimes};
 use super::streams::STREAMS;
-use super::substring::{Substring, VariableRun};
+use super::substring::{Substring, SubstringShape, VariableRun};
 use super::text_writer::COLUMN_ROWS_MIN;
 
 use crate::rows::ROWS_BYTES_MAX;
@@ -267,61 +267,31 @@ impl TextList {
 
     /// Returns the texts that contain a substring that has shapes.
     pub(super) fn containing(&self, substring: &Substring) -> Block {
-        let (mut buffer, mut folded, mut folded_pattern) = (Vec::new(), Vec::new(), Vec::new());
-        // The runs to compare with their first slot, or `None` if the whole text must be searched.
-        let mut places = Vec::with_capacity(self.patterns.len());
-        // The variables of patterns without columns are all in this stream.
-        let text = substring.fold(&self.streams.text, &mut folded);
-        let is_in_text =
-            |run: &VariableRun| !run.finder.needle().is_ascii() || run.finder.find(text).is_some();
-        let fits_text =
-            Vec::from_iter(substring.shapes.iter().map(|shape| shape.runs.iter().all(is_in_text)));
-        for pattern in &self.patterns {
-            let bytes = substring.fold(pattern.bytes.of(&self.pattern_bytes), &mut folded_pattern);
-            places.push(memchr::memchr(ESCAPE_BYTE, bytes).is_none().then(|| {
-                let mut found: Vec<(usize, &[VariableRun])> = Vec::new();
-                for (shape, _) in substring
-                    .shapes
-                    .iter()
-                    .zip(&fits_text)
-                    .filter(|(_, fits)| **fits || pattern.has_columns())
-                {
-                    let longest = shape
-                        .runs
-                        .iter()
-                        .map(|run| &run.finder)
-                        .enumerate()
-                        .max_by_key(|(_, run)| run.needle().len());
-                    let has_run = |first: &usize| {
-                        longest.is_none_or(|(at, run)| {
-                            buffer.clear();
-                            self.slot(pattern, first + at).append_all(
-                                &self.streams,
-                                run.needle(),
-                                &mut buffer,
-                                |_| {},
-                            );
-                            !buffer.is_empty() && run.find(substring.fold(&buffer, &mut folded)).is_some()
-                        })
-                    };
-                    let firsts = shape.first_slots(bytes);
-                    found.extend(firsts.filter(has_run).map(|first| (first, &*shape.runs)));
-                }
-                found
-            }));
+        let (mut buffer, mut folded) = (Vec::new(), Vec::new());
+        let mut places = Vec::new();
+        substring.shapes.iter().for_each(|shape| self.add_places(substring, shape, &mut places));
+        places.sort_by_key(|place| place.pattern);
+        // The places of each pattern, or `None` if its whole texts must be searched.
+        let mut of_patterns: Vec<Option<&[ShapePlace<'_>]>> = vec![Some(&[]); self.patterns.len()];
+        for own in places.chunk_by(|left, right| left.pattern == right.pattern) {
+            of_patterns[own[0].pattern] = Some(own);
         }
-        if places.iter().all(|places| places.as_ref().is_some_and(Vec::is_empty)) {
+        if memchr::memchr(ESCAPE_BYTE, &self.pattern_bytes).is_some() {
+            for (pattern, places) in self.patterns.iter().zip(&mut of_patterns) {
+                places.take_if(|_| pattern.bytes.of(&self.pattern_bytes).contains(&ESCAPE_BYTE));
+            }
+        } else if places.is_empty() {
             return Block::EMPTY;
         }
         let is_match = |index: &usize| {
             let (id, _) = self.places[*index];
-            let Some(places) = &places[usize::from(id)] else {
+            let Some(places) = of_patterns[usize::from(id)] else {
                 buffer.clear();
                 self.append(*index, &mut buffer);
                 return substring.is_in(&buffer, &mut folded);
             };
-            places.iter().any(|(first, runs)| {
-                runs.iter().zip(*first..).all(|(run, slot)| {
+            places.iter().any(|place| {
+                place.runs.iter().zip(place.first_slot..).all(|(run, slot)| {
                     buffer.clear();
                     self.append_variable(*index, slot, &mut buffer);
                     run.is_in(substring.fold(&buffer, &mut folded))
@@ -330,6 +300,62 @@ impl TextList {
         };
         (0..self.len()).filter(is_match).map(|index| index as u16).collect()
     }
+
+    /// Adds the places of a shape in patterns without escapes, unless no variable has its longest run.
+    fn add_places<'s>(
+        &self,
+        substring: &Substring,
+        shape: &'s SubstringShape,
+        places: &mut Vec<ShapePlace<'s>>,
+    ) {
+        let [mut buffer, mut folded, mut folded_pattern, mut folded_all] = [const { Vec::new() }; 4];
+        // One pass over all patterns skips most of them, unless folding has moved their bytes.
+        let all = substring.fold(&self.pattern_bytes, &mut folded_all);
+        let (can_skip, mut next) = (all.len() == self.pattern_bytes.len(), shape.find(all, 0));
+        // The variables of patterns without columns are all in this stream.
+        let fits_text = LazyCell::new(|| {
+            let mut folded = Vec::new();
+            let text = substring.fold(&self.streams.text, &mut folded);
+            shape.runs.iter().all(|run| !run.finder.needle().is_ascii() || run.finder.find(text).is_some())
+        });
+        let longest =
+            shape.runs.iter().map(|run| &run.finder).enumerate().max_by_key(|(_, run)| run.needle().len());
+        for (id, pattern) in self.patterns.iter().enumerate() {
+            let (start, end) = (pattern.bytes.start as usize, pattern.bytes.end as usize);
+            if can_skip && next.is_some_and(|at| at < start) {
+                next = shape.find(all, start);
+            }
+            let Some(at) = next else { break };
+            if (can_skip && at >= end) || !(pattern.has_columns() || *fits_text) {
+                continue;
+            }
+            let bytes = substring.fold(pattern.bytes.of(&self.pattern_bytes), &mut folded_pattern);
+            if bytes.contains(&ESCAPE_BYTE) {
+                continue;
+            }
+            let has_run = |first: &usize| {
+                longest.is_none_or(|(at, run)| {
+                    buffer.clear();
+                    self.slot(pattern, first + at).append_all(
+                        &self.streams,
+                        run.needle(),
+                        &mut buffer,
+                        |_| {},
+                    );
+                    !buffer.is_empty() && run.find(substring.fold(&buffer, &mut folded)).is_some()
+                })
+            };
+            let place = |first_slot| ShapePlace { pattern: id, first_slot, runs: &shape.runs };
+            places.extend(shape.first_slots(bytes).filter(has_run).map(place));
+        }
+    }
+}
+
+/// An occurrence of a shape in a pattern.
+struct ShapePlace<'s> {
+    pattern: usize,
+    first_slot: usize,
+    runs: &'s [VariableRun],
 }
 
 /// A search among the variables of bodies, which are converted to lower case.

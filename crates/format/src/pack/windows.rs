@@ -106,9 +106,13 @@ type WindowKey = (Vec<u8>, usize, Vec<u16>);
 struct ChunkWindows<'a> {
     bodies: &'a ChunkBodies,
     aligner: Aligner,
+    /// Those of the current row.
+    fields: Vec<MarkedField<'a>>,
     indexes: FxHashMap<WindowKey, usize>,
     windows: Vec<Window<'a>>,
     pattern_bytes: usize,
+    /// Whether any pattern may have an escape.
+    has_escapes: bool,
 }
 
 impl ChunkWindows<'_> {
@@ -120,15 +124,17 @@ impl ChunkWindows<'_> {
         row: usize,
         pattern: &[u8],
     ) -> Result<Option<Vec<usize>>, DecodeError> {
-        let fields = Vec::from_iter(self.bodies.marked_fields(row));
+        let fields = &mut self.fields;
+        fields.clear();
+        fields.extend(self.bodies.marked_fields(row));
         if S::ONLY_CROSSING && fields.is_empty() {
             return Ok(Some(Vec::new()));
         }
-        if pattern.len() > PATTERN_BYTES_MAX || memchr::memchr(ESCAPE_BYTE, pattern).is_some() {
+        if pattern.len() > PATTERN_BYTES_MAX || (self.has_escapes && pattern.contains(&ESCAPE_BYTE)) {
             return Ok(None);
         }
         self.aligner.clear();
-        let Some(pattern) = search.align(pattern, &fields, &mut self.aligner)? else { return Ok(None) };
+        let Some(pattern) = search.align(pattern, fields, &mut self.aligner)? else { return Ok(None) };
         let markers = |text: &[u8]| memchr::memchr_iter(VALUE_MARKER, text).count();
         let (mut indexes, mut counted, mut first_field, mut slots) = (Vec::new(), 0, 0, 0);
         for (range, has_several) in self.aligner.windows().into_iter().rev() {
@@ -174,8 +180,10 @@ impl ChunkBodies {
     ) -> Result<RowMatches, DecodeError> {
         let patterns = self.skeleton_patterns()?;
         let aligner = Aligner::new(units);
-        let (indexes, windows) = Default::default();
-        let mut all = ChunkWindows { bodies: self, aligner, indexes, windows, pattern_bytes: 0 };
+        let has_escapes = memchr::memchr(ESCAPE_BYTE, &self.patterns(None)?.bytes).is_some();
+        let (fields, indexes, windows) = Default::default();
+        let mut all =
+            ChunkWindows { bodies: self, aligner, fields, indexes, windows, pattern_bytes: 0, has_escapes };
         // A pattern nearly always has one layout.
         let mut of_patterns = vec![(None, None); patterns.count()];
         let (mut matches, mut text) = (RowMatches::default(), Vec::new());

@@ -34,7 +34,7 @@ const BYTES_PER_LINK: u64 = 256 << 10;
 
 /// A full cache keeps decoded chunks in at most 1/N of its size. One query looks up a chunk several times,
 /// so the eviction policy would prefer it to the dozens of columns that fit into its place.
-const STORED_CHUNKS_SHARE: u64 = 5;
+const STORED_CHUNKS_SHARE: u64 = 8;
 
 /// The cache counts as full if less than 1/N is free. This must be more than the policy's queue of new items.
 const FREE_SHARE: u64 = 20;
@@ -356,9 +356,7 @@ impl MemoryCache {
         let usage = Arc::clone(&self.usage[key.kind() as usize]);
         usage.bytes.fetch_add(bytes, Ordering::Relaxed);
         let item = Arc::new(CacheItem { value, bytes, usage });
-        if matches!(key, CacheKey::Chunk(.., ChunkForm::Stored))
-            || matches!(key, CacheKey::OfSegment(_, key) if key.is_chunk_data())
-        {
+        if matches!(key, CacheKey::Chunk(.., ChunkForm::Stored)) {
             let mut chunks = self.stored_chunks.lock();
             chunks.added.push_back((key.clone(), Arc::downgrade(&item), bytes));
             chunks.bytes += bytes;

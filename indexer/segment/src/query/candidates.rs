@@ -72,16 +72,17 @@ impl Evaluator<'_> {
         self.reader.segment.file.get(Derived::SearchedColumns(ordinal))
     }
 
+    /// Returns whether the decoded parts are small enough.
     pub(super) fn cache_searched_columns(
         &self,
         ordinal: u32,
         stored: &StoredChunk,
         earlier: Option<&SearchedColumns>,
-    ) {
-        if let Some(columns) = SearchedColumns::copy_of(stored, earlier) {
-            let bytes = columns.memory_bytes();
-            self.reader.segment.file.replace(Derived::SearchedColumns(ordinal), Arc::new(columns), bytes);
-        }
+    ) -> bool {
+        let Some(columns) = SearchedColumns::copy_of(stored, earlier) else { return false };
+        let bytes = columns.memory_bytes();
+        self.reader.segment.file.replace(Derived::SearchedColumns(ordinal), Arc::new(columns), bytes);
+        true
     }
 
     /// Returns the chunks that may have any of some keys, ascending.

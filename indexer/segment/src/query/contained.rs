@@ -20,7 +20,7 @@ use siltstone_core::analyze::SlotContexts;
 use siltstone_core::bitmap::{RowSet, RowSetBuilder};
 use siltstone_format::pack::Substring;
 use siltstone_query::{Expr, Needle, SpanWord};
-use std::cell::LazyCell;
+use std::cell::{Cell, LazyCell};
 use std::cmp::Reverse;
 use std::sync::Arc;
 
@@ -53,11 +53,14 @@ impl Evaluator<'_> {
         let substring = LazyCell::new(|| Substring::new(text.as_bytes(), needle.ignores_case));
         let key =
             |ordinal| (Derived::Substring(Some(ordinal), Arc::clone(&text), needle.ignores_case), text.len());
+        // A search that is too large to be cached would fail in the next copy too, after much of its work.
+        let fits_in_copy = Cell::new(true);
         let rows = self.search_chunks(&candidates.chunks, limits, &key, &|ordinal| {
             let open = self.block_of(&candidates.open, ordinal, &mut Vec::new())?.unwrap_or_default();
             let open = self.ranks_of(ordinal, &open);
             let searched = self.searched_columns(ordinal);
-            if let Some(ranks) = searched.as_ref().and_then(|known| known.rows_containing(&substring, &open))
+            if let Some(known) = searched.as_ref().filter(|_| fits_in_copy.get())
+                && let Some(ranks) = known.rows_containing(&substring, &open)
             {
                 return Ok(self.offsets_of(ordinal, &ranks));
             }
@@ -65,7 +68,7 @@ impl Evaluator<'_> {
             let stored = self.stored(ordinal, ChunkAccess::Columns)?;
             let ranks = stored.bodies().and_then(|bodies| bodies.rows_containing(&substring, &open));
             let ranks = ranks.map_err(SegmentError::of_chunk(stored.entry().chunk))?;
-            self.cache_searched_columns(ordinal, &stored, searched.as_deref());
+            fits_in_copy.set(self.cache_searched_columns(ordinal, &stored, searched.as_deref()));
             Ok(self.offsets_of(ordinal, &ranks))
         })?;
         Ok(MatchSet { patterns: candidates.found.clone(), rows })
