@@ -350,12 +350,12 @@ impl ChunkBodies {
     }
 
     /// Returns how many of a column's patterns and values are still encoded.
-    pub(super) fn encoded_parts(&self, number: Option<u16>) -> u8 {
+    pub(super) fn encoded_part_count(&self, number: Option<u16>) -> u8 {
         let column = self.column(number);
         u8::from(column.patterns.get().is_none()) + u8::from(column.values.get().is_none())
     }
 
-    /// Returns what the variables of a column may be, without decompressing any of them.
+    /// Returns the bounds of a column's variables, without decompressing any of them.
     pub(super) fn variable_bounds(&self, number: Option<u16>) -> VariableBounds {
         let column = self.column(number);
         let [.., hex, _, text] = &column.pieces;

@@ -223,8 +223,8 @@ proptest! {
         lines.extend((0..5).map(|row| format!("a=\u{212a}{row}\u{17f} b=k{row}S 1.1.1.{row}").into_bytes()));
         // Long substrings of these differ only near their end.
         lines.extend((0..4).map(|row| format!("{} b={row} {}", "a=tea ".repeat(11), "c=pot ".repeat(9)).into()));
-        let stored = [StorageVersion::V1, StorageVersion::V2, StorageVersion::V3]
-            .map(|version| Opened::new(&pack_of(&[rows_of(&lines)], version)).stored(0));
+        let packs = [StorageVersion::V1, StorageVersion::V2, StorageVersion::V3]
+            .map(|version| Opened::new(&pack_of(&[rows_of(&lines)], version)));
         let mut copies: [Option<super::SearchedColumns>; 3] = Default::default();
         for (([line, start], length), ignores_case) in cuts.into_iter().zip([false, true].repeat(6)) {
             let line = line.get(&lines);
@@ -237,7 +237,8 @@ proptest! {
             let has_text =
                 |row: &u16| memchr::memmem::find(&fold(&lines[usize::from(*row)]), &fold(&text)).is_some();
             let wanted = Vec::from_iter((0..lines.len() as u16).filter(has_text));
-            for (chunk, copy) in stored.iter().zip(&mut copies) {
+            for (pack, copy) in packs.iter().zip(&mut copies) {
+                let chunk = &pack.stored(0);
                 let found = chunk.bodies().unwrap().rows_containing(&substring, &Block::FULL).unwrap();
                 let of_copy = copy.as_ref().and_then(|copy| copy.rows_containing(&substring, &Block::FULL));
                 prop_assert_eq!(of_copy.unwrap_or(found), found);

@@ -77,7 +77,9 @@ impl ChunkBodies {
         // Any column with variables may have a word, but those with it in a pattern usually have all matches.
         let mut waiting = VecDeque::from_iter(columns.map(|column| (column, false)));
         let mut likely = substring.likely_column.borrow_mut();
-        let order = |(column, _): &(_, bool)| (self.encoded_parts(*column), self.name(*column) != *likely);
+        let order = |(column, _): &(_, bool)| {
+            (self.encoded_part_count(*column), likely.as_deref() != Some(self.name(*column)))
+        };
         waiting.make_contiguous().sort_by_cached_key(order);
         while let Some((column, is_deferred)) = waiting.pop_front()
             && wanted.0.iter().zip(matches.found.0).any(|(wanted, found)| wanted & !found != 0)
@@ -90,7 +92,10 @@ impl ChunkBodies {
             let found = self.values(column)?.containing(substring);
             // Codes follow the order of first occurrence, so a range of them excludes most rows.
             let Some((first, last)) = found.bounds() else { continue };
-            self.name(column).clone_into(&mut likely);
+            // The skeletons and the columns of a copy have no name.
+            if let name @ [_, ..] = self.name(column) {
+                *likely = Some(name.to_vec());
+            }
             let codes = self.codes(column)?;
             for row in &Block::matching(codes, |code| code.wrapping_sub(first) <= last - first) {
                 if found.contains(codes[usize::from(row)]) {

@@ -145,6 +145,11 @@ fn a_copy_is_limited_in_size() {
     }
     assert_eq!([has_first[1], has_first[59]], [true, false]);
     let chunk = pack.stored(0);
+    for number in 0..30 {
+        chunk.bodies().unwrap().codes(Some(number)).unwrap();
+    }
+    assert!(SearchedColumns::copy_of(&chunk, None).is_none());
+    let chunk = pack.stored(0);
     chunk.bodies().unwrap().read(0, &mut Vec::new()).unwrap();
     assert!(SearchedColumns::copy_of(&chunk, None).is_none());
 }
@@ -152,7 +157,7 @@ fn a_copy_is_limited_in_size() {
 #[test]
 fn a_scan_of_ids_is_not_copied() {
     let line = |row: u64| format!("id={:032x} n={}", u128::from(row).wrapping_mul(u128::MAX / 997), row % 7);
-    let lines = Vec::from_iter((0..1_500).map(|row| line(row).into_bytes()));
+    let lines = Vec::from_iter((0..1_300).map(|row| line(row).into_bytes()));
     let is_copied = |text: &str| {
         let chunk = stored(&lines, StorageVersion::V3);
         chunk.bodies().unwrap().rows_with_phrase(&words_of(text.as_bytes()), &Block::FULL).unwrap();
@@ -163,8 +168,11 @@ fn a_scan_of_ids_is_not_copied() {
 
 #[test]
 fn a_substring_is_not_searched_in_variables_that_lack_its_letters() {
-    let line = |row: u64| format!("n={0}-{0}-{0}-{0} unit=x{1}", row * row * 7_919, row % 2).into_bytes();
-    let lines = Vec::from_iter((1..2_000).map(line));
+    let line = |row: u64| {
+        let numbers = [3, 5, 7, 11].map(|factor| (row.pow(4) * factor).to_string());
+        format!("n={} unit=x{}", numbers.join("-"), row % 2).into_bytes()
+    };
+    let lines = Vec::from_iter((0..1_300).map(line));
     let search = |text: &str, ignores_case| {
         let chunk = stored(&lines, StorageVersion::V3);
         let rows = chunk
@@ -173,8 +181,9 @@ fn a_substring_is_not_searched_in_variables_that_lack_its_letters() {
             .rows_containing(&Substring::new(text.as_bytes(), ignores_case), &Block::FULL);
         (rows.unwrap().count(), SearchedColumns::copy_of(&chunk, None).is_some())
     };
-    assert_eq!([search("1-a1", false), search("X1", true)], [(0, true), (1_000, true)]);
-    assert!(matches!(search("1-11", false), (1.., false)));
+    assert_eq!([search("1-a1", false), search("X1", true)], [(0, true), (650, true)]);
+    let with_text = lines.iter().filter(|line| memchr::memmem::find(line, b"3-5").is_some()).count();
+    assert_eq!(search("3-5", false), (with_text as u32, false));
 }
 
 #[test]
@@ -191,7 +200,9 @@ fn a_substring_is_searched_first_in_the_column_of_its_latest_match() {
         assert_eq!(chunk.bodies().unwrap().rows_containing(&owner, &owners), Ok(owners));
         SearchedColumns::copy_of(&chunk, None).unwrap()
     };
-    let [first, second] = [search(), search()];
+    let first = search();
+    assert_eq!(first.rows_containing(&owner, &owners), Some(owners));
+    let second = search();
     assert!(second.memory_bytes() < first.memory_bytes());
     assert_eq!(second.rows_containing(&admin, &admins), Some(admins));
     assert_eq!(second.rows_containing(&tea, &Block::from_iter([0])), None);

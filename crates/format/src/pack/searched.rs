@@ -8,14 +8,14 @@ use super::substring::Substring;
 use super::windows::RowMatches;
 use siltstone_core::bitmap::Block;
 
-/// The most that one search may add. Larger copies would evict many field columns, and would be evicted
+/// The limit for the columns of one search. Larger copies would evict many field columns, and would be evicted
 /// before their next use.
 const SEARCH_BYTES_MAX: usize = 64 << 10;
 
 /// A search that decodes more values is a scan of ids or numbers, which reads too many chunks to be cached.
 const VALUE_BYTES_MAX: usize = 16 << 10;
 
-/// Has room for several searches, which would otherwise replace each other's parts.
+/// Has room for the columns of several typical searches, which would otherwise replace each other.
 const COPY_BYTES_MAX: usize = 2 * SEARCH_BYTES_MAX;
 
 /// Some decoded columns and patterns of a chunk. A search returns `None` if it needs any others.
@@ -56,7 +56,7 @@ impl SearchedColumns {
         self.parts.to_bodies().rows_containing(substring, wanted).ok()
     }
 
-    /// Like [`ChunkBodies::rows_with_phrase`](super::ChunkBodies::rows_with_phrase), if that decides all rows.
+    /// Like [`ChunkBodies::rows_with_phrase`](super::ChunkBodies::rows_with_phrase), if it decides all rows.
     #[must_use]
     pub fn rows_with_phrase(&self, words: &[String], wanted: &Block) -> Option<Block> {
         let RowMatches { found, undecided } = self.parts.to_bodies().rows_with_phrase(words, wanted).ok()?;

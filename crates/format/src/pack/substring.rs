@@ -22,7 +22,7 @@ pub struct Substring {
     /// The same for a value in each place.
     of_places: [u64; ValuePlace::ALL.len()],
     /// The name of the column that had the latest match. In the next chunk, it usually has all matches.
-    pub(super) likely_column: RefCell<Vec<u8>>,
+    pub(super) likely_column: RefCell<Option<Vec<u8>>>,
 }
 
 /// A substring with some of its runs replaced by slots.
@@ -40,7 +40,7 @@ pub(super) struct VariableRun {
     is_end: bool,
 }
 
-/// What the variables of a column may be. The default excludes all variables.
+/// Bounds on the length and the letters of a column's variables. The default excludes all variables.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct VariableBounds {
     pub(super) bytes_max: usize,

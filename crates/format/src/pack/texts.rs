@@ -326,7 +326,7 @@ impl TextList {
                 next = shape.find(all, start);
             }
             let Some(at) = next else { break };
-            if (can_skip && at >= end) || !(pattern.has_columns() || *fits_text) {
+            if (can_skip && at > end) || !(pattern.has_columns() || *fits_text) {
                 continue;
             }
             let bytes = substring.fold(pattern.bytes.of(&self.pattern_bytes), &mut folded_pattern);
@@ -346,7 +346,9 @@ impl TextList {
                 })
             };
             let place = |first_slot| ShapePlace { pattern: id, first_slot, runs: &shape.runs };
-            places.extend(shape.first_slots(bytes).filter(has_run).map(place));
+            // Without runs, one occurrence decides.
+            let count_max = if shape.runs.is_empty() { 1 } else { usize::MAX };
+            places.extend(shape.first_slots(bytes).take(count_max).filter(has_run).map(place));
         }
     }
 }

@@ -106,7 +106,7 @@ type WindowKey = (Vec<u8>, usize, Vec<u16>);
 struct ChunkWindows<'a> {
     bodies: &'a ChunkBodies,
     aligner: Aligner,
-    /// Those of the current row.
+    /// The marked fields of the current row.
     fields: Vec<MarkedField<'a>>,
     indexes: FxHashMap<WindowKey, usize>,
     windows: Vec<Window<'a>>,

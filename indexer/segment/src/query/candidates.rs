@@ -72,7 +72,7 @@ impl Evaluator<'_> {
         self.reader.segment.file.get(Derived::SearchedColumns(ordinal))
     }
 
-    /// Returns whether the decoded parts are small enough.
+    /// Caches a chunk's decoded parts. Returns `false` if they are too large.
     pub(super) fn cache_searched_columns(
         &self,
         ordinal: u32,
