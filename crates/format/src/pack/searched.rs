@@ -8,8 +8,8 @@ use super::substring::Substring;
 use super::windows::RowMatches;
 use siltstone_core::bitmap::Block;
 
-/// The limit for the columns of one search. Larger copies would evict many field columns, and would be evicted
-/// before their next use.
+/// The limit for the columns of one search. Larger copies would evict many field columns, and would be
+/// evicted before their next use.
 const SEARCH_BYTES_MAX: usize = 64 << 10;
 
 /// A search that decodes more values is a scan of ids or numbers, which reads too many chunks to be cached.
