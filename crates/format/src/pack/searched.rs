@@ -1,7 +1,7 @@
 //! The parts of a chunk that searches have decoded. Searches for other values of a field read the same few
 //! parts, and with a copy of those they need not read and open the chunk.
 
-use super::bodies::DecodedParts;
+use super::bodies::parts::DecodedParts;
 use super::chunk::StoredChunk;
 use super::footer::PackColumn;
 use super::substring::Substring;
