@@ -69,6 +69,17 @@ impl RoundTrips {
         thread::Builder::new().name("round-trips".to_owned()).spawn(release).unwrap();
         Self { store, reads: Mutex::default(), in_flight, finished, started }
     }
+
+    /// Waits until the indexer is idle, including the prefetches that outlive their query.
+    async fn until_idle(&self) {
+        let round_trip = *self.finished.borrow() + 1;
+        self.until_finished(round_trip).await;
+    }
+
+    async fn until_finished(&self, round_trip: u64) {
+        self.started.send(round_trip).unwrap();
+        self.finished.clone().wait_for(|finished| *finished >= round_trip).await.unwrap();
+    }
 }
 
 #[async_trait]
@@ -77,7 +88,6 @@ impl ObjectStore for RoundTrips {
         let round_trip = *self.finished.borrow() + 1;
         self.reads.lock().push((round_trip, range.clone()));
         self.in_flight.fetch_add(1, Ordering::SeqCst);
-        self.started.send(round_trip).unwrap();
         // In a task, so that a cancelled read also finishes.
         let (store, key, in_flight) = (self.store.clone(), key.clone(), self.in_flight.clone());
         let read = tokio::spawn(async move {
@@ -85,7 +95,7 @@ impl ObjectStore for RoundTrips {
             in_flight.fetch_sub(1, Ordering::SeqCst);
             result
         });
-        self.finished.clone().wait_for(|finished| *finished >= round_trip).await.unwrap();
+        self.until_finished(round_trip).await;
         read.await.unwrap()
     }
 
@@ -362,6 +372,8 @@ fn other_process_evicts_only_expired_and_dropped_data() {
         };
         search(&searcher.indexer, "refused").await;
         until("all is cached", is_as_named).await;
+        // A late prefetch would read blocks again after the sweep has removed them.
+        searcher.store.until_idle().await;
         let (bytes, reads) = (searcher.cached_bytes(), searcher.reads());
         cluster
             .group
