@@ -135,32 +135,26 @@ impl Cells {
         let raw_bytes = cursor.varint()?;
         let raw = decompress(BLOCK, cursor.rest(), raw_bytes)?;
         let mut cursor = Cursor::new(BLOCK, &raw);
-        let mut cells = Self::default();
+        let (mut cells, mut numbers) = (Self::default(), Vec::new());
         cells.patterns.reserve(raw.len() / 2);
         cells.counts.reserve(raw.len() / 2);
         for chunk in 0..chunks.len() as u32 {
             let rows = chunks.rows(chunk);
             let count = cursor.bounded(u64::from(rows), "chunk has more cells than rows")? as usize;
+            cursor.u32s(count, &mut numbers)?;
             let mut next = 0_u64;
-            for _ in 0..count {
-                let pattern = next + cursor.bounded(u64::from(u32::MAX), "pattern out of range")?;
-                if pattern >= patterns as u64 {
-                    return Err(cursor.corrupt("pattern out of range"));
-                }
-                cells.patterns.push(pattern as u32);
-                next = pattern + 1;
+            cells.patterns.extend(numbers.iter().map(|gap| {
+                next += u64::from(*gap) + 1;
+                (next - 1) as u32
+            }));
+            if next > patterns as u64 {
+                return Err(cursor.corrupt("pattern out of range"));
             }
-            let mut left = u64::from(rows);
-            for _ in 0..count {
-                let rows = cursor.varint()?.saturating_add(1);
-                left = left
-                    .checked_sub(rows)
-                    .ok_or_else(|| cursor.corrupt("cells have more rows than their chunk"))?;
-                cells.counts.push(rows as u16);
+            cursor.u32s(count, &mut numbers)?;
+            if numbers.iter().map(|more| u64::from(*more) + 1).sum::<u64>() != u64::from(rows) {
+                return Err(cursor.corrupt("cells do not have the rows of their chunk"));
             }
-            if left != 0 {
-                return Err(cursor.corrupt("cells have fewer rows than their chunk"));
-            }
+            cells.counts.extend(numbers.iter().map(|more| (more + 1) as u16));
             cells.push_chunk([]);
         }
         if cells.starts.is_empty() {

@@ -32,7 +32,7 @@ pub use crate::layout::ChunkSummary;
 struct Tables {
     cells: Arc<Cells>,
     sizes: Arc<EncodedSizes>,
-    pattern_rows: Arc<[u32]>,
+    pattern_rows: Arc<Vec<u32>>,
     irregular: Arc<[u8]>,
 }
 
@@ -61,7 +61,7 @@ pub struct SegmentReader {
     pub(crate) layout: Layout,
     pub(crate) patterns: PatternTable,
     /// The row count of each pattern.
-    pub(crate) pattern_rows: Arc<[u32]>,
+    pub(crate) pattern_rows: Arc<Vec<u32>>,
     encoded_irregular: Arc<[u8]>,
     irregular: OnceLock<Arc<(IrregularRows, RowSet)>>,
     pub(crate) dictionary: Dictionary,

@@ -184,13 +184,15 @@ pub(crate) struct PageTable {
 impl PageTable {
     /// Reads the output of [`PagedBlock::put_table`].
     pub(crate) fn read(cursor: &mut Cursor<'_>, has_checksums: bool) -> Result<Self, SegmentError> {
-        let mut table = Self::default();
-        for _ in 0..cursor.count()? {
+        let count = cursor.count()?;
+        let mut table = Self { offset: 0, pages: Vec::with_capacity(count) };
+        for _ in 0..count {
             table.read_page(cursor, has_checksums)?;
         }
         Ok(table)
     }
 
+    #[inline]
     pub(crate) fn read_page(
         &mut self,
         cursor: &mut Cursor<'_>,
