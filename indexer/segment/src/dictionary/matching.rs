@@ -32,11 +32,12 @@ impl Dictionary {
         for (number, page_key) in pages.take_while(|(_, page)| !is_after(&page.first_key, prefix)) {
             self.file.check_cancelled()?;
             let page = self.load(number)?;
+            let of_blocks = if text.len() > 2 { page.trigrams()? } else { None };
             for block in page.block_of(prefix)?..page.blocks() {
                 let may_contain = match text.len() {
                     0 => true,
                     1 | 2 => page.characters()?[block].has_all(characters),
-                    _ => page.trigrams()?[block].has_all(&trigrams),
+                    _ => of_blocks.is_none_or(|sets| sets[block].has_all(&trigrams)),
                 };
                 if !may_contain
                     || (!text.is_empty() && finder.find(page.join_keys(block, &mut key)?).is_none())

@@ -8,10 +8,12 @@ use super::{
 };
 use crate::error::SegmentError;
 use crate::wire::Cursor;
+use siltstone_core::bytes::append_range;
 use siltstone_query::CharacterSet;
 use std::cmp::Ordering;
 use std::ops::Range;
 use std::sync::OnceLock;
+use std::sync::atomic::{self, AtomicBool};
 
 pub(super) const BLOCK: &str = "dictionary";
 
@@ -29,6 +31,7 @@ pub(super) struct DictionaryPage {
     first_bytes: Vec<u64>,
     characters: OnceLock<Vec<CharacterSet>>,
     trigrams: OnceLock<Vec<TrigramSet>>,
+    were_trigrams_wanted: AtomicBool,
     keys: Range<usize>,
     heads: Range<usize>,
     single_rows: Range<usize>,
@@ -69,6 +72,7 @@ impl DictionaryPage {
             first_bytes: Vec::new(),
             characters: OnceLock::new(),
             trigrams: OnceLock::new(),
+            were_trigrams_wanted: AtomicBool::new(false),
             keys,
             heads,
             single_rows,
@@ -139,9 +143,9 @@ impl DictionaryPage {
         out.clear();
         for _ in 0..self.block_keys(block) {
             let (shared, rest) = shared_and_rest(&mut keys)?;
-            let start = out.len();
+            let (start, rest_end) = (out.len(), self.keys.end - keys.rest().len());
             out.extend_from_within(previous..start.min(previous + shared));
-            out.extend_from_slice(rest);
+            append_range(&self.bytes, rest_end - rest.len()..rest_end, out);
             previous = start;
         }
         Ok(out)
@@ -211,10 +215,14 @@ impl DictionaryPage {
         Ok(self.characters.get_or_init(|| sets))
     }
 
-    /// Returns the three-byte sequences in the keys of each block.
-    pub(super) fn trigrams(&self) -> Result<&[TrigramSet], SegmentError> {
+    /// Returns the three-byte sequences in the keys of each block. The first call returns `None`, because
+    /// collecting them costs more than one search of all keys.
+    pub(super) fn trigrams(&self) -> Result<Option<&[TrigramSet]>, SegmentError> {
         if let Some(known) = self.trigrams.get() {
-            return Ok(known);
+            return Ok(Some(known));
+        }
+        if !self.were_trigrams_wanted.swap(true, atomic::Ordering::Relaxed) {
+            return Ok(None);
         }
         let (mut sets, mut key) = (vec![TrigramSet::default(); self.blocks()], Vec::new());
         for (block, set) in sets.iter_mut().enumerate() {
@@ -227,7 +235,7 @@ impl DictionaryPage {
                 set.extend(&key[start..]);
             }
         }
-        Ok(self.trigrams.get_or_init(|| sets))
+        Ok(Some(self.trigrams.get_or_init(|| sets)))
     }
 
     pub(super) fn heap_bytes(&self) -> usize {
