@@ -70,7 +70,7 @@ impl RoundTrips {
         Self { store, reads: Mutex::default(), in_flight, finished, started }
     }
 
-    /// Waits until the indexer is idle, including the prefetches that outlive their query.
+    /// Waits for the prefetches that outlive their query, provided that they need no more reads.
     async fn until_idle(&self) {
         let round_trip = *self.finished.borrow() + 1;
         self.until_finished(round_trip).await;

@@ -131,7 +131,11 @@ fn read_all(bodies: &ChunkBodies) -> Result<(), DecodeError> {
             bodies.rows_with_variable(&VariableSearch { part, lengths: 2..=usize::MAX, accepts: &|_| true });
     }
     for text in ["7", "a\":1", "v1ms"] {
-        let _ = bodies.rows_containing(&super::Substring::new(text.as_bytes(), true), &Block::FULL);
+        let substring = super::Substring::new(text.as_bytes(), true);
+        let _ = bodies.rows_containing(&substring, &Block::FULL);
+        if let Some((parts, _)) = bodies.decoded_parts(None, usize::MAX) {
+            let _ = parts.to_bodies().rows_containing(&substring, &Block::FULL);
+        }
     }
     for row in 0..bodies.len() {
         let _ = bodies.read(row, &mut Vec::new());

@@ -76,8 +76,8 @@ impl Substring {
         (0..).zip(text).for_each(|(at, byte)| of_bytes[usize::from(*byte)] |= 1 << at);
         of_bytes[usize::from(SLOT_BYTE)] = units(&|at| is_run(text[at]));
         let of_places = ValuePlace::ALL.map(|place| units(&|at| may_have(place, text, at)));
-        let (finder, likely_column) = (Finder::new(text).into_owned(), RefCell::default());
-        Self { finder, whole, ignores_case, shapes, of_bytes, of_places, likely_column }
+        let finder = Finder::new(text).into_owned();
+        Self { finder, whole, ignores_case, shapes, of_bytes, of_places, likely_column: RefCell::default() }
     }
 
     pub(super) fn len(&self) -> usize {

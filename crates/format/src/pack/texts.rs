@@ -311,7 +311,8 @@ impl TextList {
         let [mut buffer, mut folded, mut folded_pattern, mut folded_all] = [const { Vec::new() }; 4];
         // One pass over all patterns skips most of them, unless folding has moved their bytes.
         let all = substring.fold(&self.pattern_bytes, &mut folded_all);
-        let (can_skip, mut next) = (all.len() == self.pattern_bytes.len(), shape.find(all, 0));
+        let can_skip = all.len() == self.pattern_bytes.len();
+        let mut next = shape.find(all, 0);
         // The variables of patterns without columns are all in this stream.
         let fits_text = LazyCell::new(|| {
             let mut folded = Vec::new();

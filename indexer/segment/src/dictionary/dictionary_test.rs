@@ -1,9 +1,32 @@
 use super::*;
+use crate::error::FetchError;
+use crate::source::{CachedValue, SegmentKey, SegmentSource};
 use crate::wire::{BLOCKS, BlockKind, Cursor, PageTable, SegmentFile};
 use bytes::Bytes;
 use proptest::prelude::*;
-use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::collections::{BTreeMap, HashMap};
+use std::ops::Range;
+use std::sync::{Arc, Mutex};
+
+/// Retains pages, so that later searches use their trigrams.
+struct CachingSource(Bytes, Mutex<HashMap<SegmentKey, CachedValue>>);
+
+impl SegmentSource for CachingSource {
+    fn read(&self, range: Range<u64>) -> Result<Bytes, FetchError> {
+        self.0.read(range)
+    }
+
+    fn get_or_load(
+        &self,
+        key: SegmentKey,
+        load: &mut dyn FnMut() -> Option<(CachedValue, usize)>,
+    ) -> Option<CachedValue> {
+        let known = self.1.lock().unwrap().get(&key).cloned();
+        let value = known.or_else(|| Some(load()?.0))?;
+        self.1.lock().unwrap().insert(key, value.clone());
+        Some(value)
+    }
+}
 
 /// Builds entries with contiguous stream offsets, as a writer produces them.
 fn placed(keys: Vec<(Vec<u8>, u8, u32)>) -> BTreeMap<Vec<u8>, KeyEntry> {
@@ -45,7 +68,8 @@ fn written(entries: &BTreeMap<Vec<u8>, KeyEntry>, is_version_4: bool) -> (Dictio
     block.put_table(true, &mut table);
     tables[BlockKind::Dictionary as usize] =
         PageTable::read(&mut Cursor::new("footer", &table), true).expect("our own bytes");
-    let file = SegmentFile::new(tables.into(), None, Arc::new(Bytes::from(block.bytes)));
+    let source = CachingSource(block.bytes.into(), Mutex::default());
+    let file = SegmentFile::new(tables.into(), None, Arc::new(source));
     (Dictionary::open(&Arc::new(file), &keys.into()), block.lengths.len())
 }
 

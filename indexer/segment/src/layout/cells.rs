@@ -135,7 +135,8 @@ impl Cells {
         let raw_bytes = cursor.varint()?;
         let raw = decompress(BLOCK, cursor.rest(), raw_bytes)?;
         let mut cursor = Cursor::new(BLOCK, &raw);
-        let (mut cells, mut numbers) = (Self::default(), Vec::new());
+        let mut numbers = Vec::new();
+        let mut cells = Self::default();
         cells.patterns.reserve(raw.len() / 2);
         cells.counts.reserve(raw.len() / 2);
         for chunk in 0..chunks.len() as u32 {

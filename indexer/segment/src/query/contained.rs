@@ -53,7 +53,7 @@ impl Evaluator<'_> {
         let substring = LazyCell::new(|| Substring::new(text.as_bytes(), needle.ignores_case));
         let key =
             |ordinal| (Derived::Substring(Some(ordinal), Arc::clone(&text), needle.ignores_case), text.len());
-        // A search that is too large to be cached would fail in the next copy too, after much of its work.
+        // If one chunk's parts were too large to copy, the next chunk's copy probably lacks them too.
         let fits_in_copy = Cell::new(true);
         let rows = self.search_chunks(&candidates.chunks, limits, &key, &|ordinal| {
             let open = self.block_of(&candidates.open, ordinal, &mut Vec::new())?.unwrap_or_default();

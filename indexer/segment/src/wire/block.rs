@@ -185,7 +185,8 @@ impl PageTable {
     /// Reads the output of [`PagedBlock::put_table`].
     pub(crate) fn read(cursor: &mut Cursor<'_>, has_checksums: bool) -> Result<Self, SegmentError> {
         let count = cursor.count()?;
-        let mut table = Self { offset: 0, pages: Vec::with_capacity(count) };
+        // The count may be corrupt.
+        let mut table = Self { offset: 0, pages: Vec::with_capacity(count.min(1 << 16)) };
         for _ in 0..count {
             table.read_page(cursor, has_checksums)?;
         }
