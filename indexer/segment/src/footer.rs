@@ -30,6 +30,7 @@ const DEFAULT_INDEX: u64 = 0;
 const HAS_PROSE: u8 = 1;
 const HAS_ATTRIBUTE_NAMES: u8 = 2;
 const HAS_PRECEDING_LETTERS: u8 = 4;
+const HAS_NORMALIZED_WORDS: u8 = 8;
 
 /// The blocks that every search decodes. They are adjacent, so that one request reads them.
 pub(crate) const TABLE_BLOCKS: [BlockKind; 3] =
@@ -58,6 +59,8 @@ pub(crate) struct SegmentSummary {
     pub(crate) may_have_prose: bool,
     /// Whether the id filter has the letters before numbers, for all chunks.
     pub(crate) has_preceding_letters: bool,
+    /// The same for the words that lines spell differently than the dictionary.
+    pub(crate) has_normalized_words: bool,
     /// The names of all attributes, unless there are many or the version does not list them.
     pub(crate) attribute_names: Option<BTreeSet<String>>,
 }
@@ -100,6 +103,7 @@ impl SegmentSummary {
         footer.push(
             if self.may_have_prose { HAS_PROSE } else { 0 }
                 | if self.has_preceding_letters { HAS_PRECEDING_LETTERS } else { 0 }
+                | if self.has_normalized_words { HAS_NORMALIZED_WORDS } else { 0 }
                 | if self.attribute_names.is_some() { HAS_ATTRIBUTE_NAMES } else { 0 },
         );
         if let Some(names) = &self.attribute_names {
@@ -203,6 +207,7 @@ impl SegmentFooter {
         let flags = cursor.u8()?;
         summary.may_have_prose = flags & HAS_PROSE != 0;
         summary.has_preceding_letters = flags & HAS_PRECEDING_LETTERS != 0;
+        summary.has_normalized_words = flags & HAS_NORMALIZED_WORDS != 0;
         if flags & HAS_ATTRIBUTE_NAMES != 0 {
             let names = (0..cursor.count()?)
                 .map(|_| cursor.bytes().map(|name| String::from_utf8_lossy(name).into_owned()));
@@ -386,6 +391,7 @@ fn read_meta(
             tokens,
             may_have_prose: true,
             has_preceding_letters: false,
+            has_normalized_words: false,
             attribute_names: None,
         },
         rows,

@@ -139,6 +139,8 @@ pub(crate) enum FilterKey<'a> {
     Longer(usize),
     /// A number of one of [`LENGTHS_AFTER_LETTERS`] after some letters.
     AfterLetters(PrecedingLetters, usize),
+    /// A word of ASCII letters that a row in its posting may spell differently, as with capitals or escapes.
+    Normalized(&'a [u8]),
 }
 
 impl FilterKey<'_> {
@@ -154,6 +156,7 @@ impl FilterKey<'_> {
             Self::Token(token) => xxh3_64(token),
             Self::Address(octets) => xxh3_64_with_seed(&octets.to_be_bytes(), 1),
             Self::Longer(length) => xxh3_64_with_seed(&[length as u8], 2),
+            Self::Normalized(word) => xxh3_64_with_seed(word, 4),
             // Adjacent hashes nearly always share a page.
             Self::AfterLetters(PrecedingLetters(letters), length) => {
                 (xxh3_64_with_seed(&letters.to_le_bytes()[..3], 3) >> 33) + length as u64

@@ -270,6 +270,33 @@ fn the_letters_before_a_number_select_the_chunks_that_may_extend_it() {
 }
 
 #[test]
+fn only_chunks_with_another_spelling_of_a_word_are_searched_for_it() {
+    let long = format!("{}/editor", "a/".repeat(600));
+    let roles = ["editor", "Editor", r"\u0065ditor", r"\u001b[1mEditor", &long, "editors", "Editor/editor"];
+    let chunk = |(id, role)| {
+        let body = format!(r#"{{"msg":"login","role":"{role}","b":2,"c":3}}"#);
+        ChunkOfEntries { id, rows: vec![(0, row(1, &body))] }
+    };
+    let memory = memory((0..).zip(roles).map(chunk).collect(), Formats::V3);
+    let bytes = golden_bytes("segment-v4-spellings.bin", || memory.build(|_| true).bytes);
+    let earlier = std::fs::read(golden(4).with_file_name("segment-v4-no-spellings.bin")).unwrap();
+    let merged = |parts: [SegmentBytes; 2]| {
+        siltstone_segment::merge(&parts.map(|part| memory.reader(part)).each_ref()).unwrap()
+    };
+    let halves = [0, 1].map(|half| memory.build(|id| id.0 % 2 == half));
+    // The earlier segment has the first two chunks, and no entry for the capital in the second.
+    let mixed = [memory.build(|id| id.0 >= 2), SegmentBytes { bytes: earlier, footer_at: 0 }];
+    for (segment, searched) in
+        [(SegmentBytes { bytes, footer_at: 0 }, 5), (merged(halves), 5), (merged(mixed), 7)]
+    {
+        let (source, expr) = (memory.source(segment), contains("editor"));
+        assert_eq!(source.count(&expr).unwrap(), 4);
+        let plan = format!("{:?}", source.explain(&expr).unwrap());
+        assert!(plan.contains(&format!("columns of {searched} chunks")), "{plan}");
+    }
+}
+
+#[test]
 fn merged_chunks_with_two_byte_cell_numbers_are_written_and_read() {
     let word = |number: i64| {
         String::from_iter([number / 20 % 15, number % 20].map(|at| char::from(b'g' + at as u8)))

@@ -40,6 +40,7 @@ fn queries(line: &[u8], at: Index, length: usize) -> Vec<Expr> {
     words.extend(["tea", "1"].map(String::from));
     let words = Vec::from_iter(words[at.index(words.len() - 1)..].iter().take(2 + length % 4).cloned());
     let prefix = String::from_iter(words[0].chars().take(length));
+    let word = words[0].clone();
     let texts = [
         Text::Term(words[0].clone()),
         Text::Matching(
@@ -51,8 +52,9 @@ fn queries(line: &[u8], at: Index, length: usize) -> Vec<Expr> {
     ];
     let letters = Vec::from_iter(String::from_utf8_lossy(line).chars().chain(['x']));
     let text = String::from_iter(letters[at.index(letters.len())..].iter().take(length));
-    let substrings =
-        [false, true].map(|ignores_case| Expr::Contains(Needle { text: text.clone(), ignores_case }));
+    let substrings = [text, word].into_iter().flat_map(|text| {
+        [false, true].map(|ignores_case| Expr::Contains(Needle { text: text.clone(), ignores_case }))
+    });
     let ids = [referee::pattern_of(line), siltstone_line::pattern_of_line(line).0]
         .map(|id| Expr::Patterns([id].into()));
     texts.map(Expr::Text).into_iter().chain(substrings).chain(ids).collect()

@@ -104,6 +104,7 @@ pub(super) fn finish(builder: SegmentBuilder) -> Result<SegmentBytes, SegmentErr
         tokens: builder.length,
         may_have_prose: true,
         has_preceding_letters: is_masked,
+        has_normalized_words: is_masked,
         attribute_names: None,
     };
     let (chunks, cells, irregular) = (&*layout.chunks, &*layout.cells, &builder.irregular);

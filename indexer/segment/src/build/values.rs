@@ -8,6 +8,7 @@ use crate::ids::{
 };
 use crate::key;
 use crate::wire::VERSION;
+use memchr::memmem;
 use siltstone_core::address::CHUNK_ROWS_BITS;
 use siltstone_core::analyze::{PatternToken, SlotContexts, tokens_of_pattern};
 use siltstone_core::bytes::{ByteClass, Interner};
@@ -18,6 +19,9 @@ use std::ops::Range;
 
 /// The size of the table that drops most repeated entries of the id filter before they are sorted.
 const RECENT_HASHES: usize = 4096;
+
+/// The spelling of a value's words is looked for only in this many bytes, which keeps the time linear.
+const SPELLING_BYTES_MAX: usize = 1024;
 
 /// The keys of a masked value.
 struct ValueKeys {
@@ -178,11 +182,17 @@ impl ChunkIndexer<'_, '_> {
 
     fn add_value_keys(&mut self, value: &[u8]) {
         let first = self.words.len();
+        let start = &value[..value.len().min(SPELLING_BYTES_MAX)];
+        let mut normalized = Vec::new();
         tokens_of_pattern(value, &mut self.builder.scratch, |token| {
             if let PatternToken::Word(word) = token {
                 self.words.push(self.builder.tokens.intern(word.as_bytes()));
+                if word.is_ascii() && memmem::find(start, word.as_bytes()).is_none() {
+                    normalized.push(FilterKey::Normalized(word.as_bytes()).hash(VERSION));
+                }
             }
         });
+        normalized.into_iter().for_each(|hash| self.add_hash(hash));
         let mut others = run_keys_of_pattern(value);
         if self.words.len() == first && !value.contains(&SLOT_BYTE) {
             others.push(key::EMPTY_SLOTS.to_vec());
@@ -287,6 +297,9 @@ impl ChunkIndexer<'_, '_> {
                 self.add_to_filter(address);
             }
             self.add_token(token, 0..token.len());
+            if token.iter().all(u8::is_ascii_lowercase) {
+                self.add_to_filter(FilterKey::Normalized(token));
+            }
             if is_number(token) {
                 has_number = true;
                 self.add_number(token);
@@ -327,7 +340,11 @@ impl ChunkIndexer<'_, '_> {
 
     #[inline(always)]
     fn add_to_filter(&mut self, key: FilterKey<'_>) {
-        let hash = key.hash(VERSION);
+        self.add_hash(key.hash(VERSION));
+    }
+
+    #[inline(always)]
+    fn add_hash(&mut self, hash: u32) {
         if std::mem::replace(&mut self.recent[hash as usize % RECENT_HASHES], hash) != hash {
             self.builder.ids.push(id_entry(hash, self.row >> CHUNK_ROWS_BITS));
         }

@@ -47,8 +47,13 @@ pub fn merge(segments: &[&SegmentReader]) -> Result<SegmentBytes, SegmentError> 
     let mut writer = SegmentWriter::new(first.segment.footer.summary.version, Compression::Size);
     keys::merge_keys(segments, &chunks, &patterns, &mut writer)?;
     let tokens = segments.iter().map(|segment| segment.token_count()).fold(0, u64::saturating_add);
-    let has_preceding_letters = segments.iter().all(|each| each.segment.footer.summary.has_preceding_letters);
-    let summary = SegmentSummary { tokens, has_preceding_letters, ..first.segment.footer.summary.clone() };
+    let summaries = || segments.iter().map(|each| &each.segment.footer.summary);
+    let summary = SegmentSummary {
+        tokens,
+        has_preceding_letters: summaries().all(|summary| summary.has_preceding_letters),
+        has_normalized_words: summaries().all(|summary| summary.has_normalized_words),
+        ..first.segment.footer.summary.clone()
+    };
     let ids = merge_ids(segments, &chunks)?;
     let MergedChunks { table, cells, forward, irregular, .. } = chunks;
     Ok(writer.finish(SegmentParts {

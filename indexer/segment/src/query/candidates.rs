@@ -1,7 +1,7 @@
 //! Searches that the index only narrows to chunks, whose columns then decide.
 
 use super::eval::within;
-use super::{Evaluator, MatchSet, PatternSet, RowRestriction};
+use super::{Evaluator, MatchSet, RowRestriction};
 use crate::error::SegmentError;
 use crate::fetch::ChunkAccess;
 use crate::ids::FilterKey;
@@ -15,8 +15,8 @@ use std::sync::Arc;
 /// What the index shows about a text.
 #[derive(Debug)]
 pub(crate) struct Candidates {
-    /// The patterns that contain it.
-    pub(super) found: PatternSet,
+    /// The patterns and rows that contain it.
+    pub(super) found: MatchSet,
     /// The other rows that may.
     pub(super) open: MatchSet,
     /// The chunks of those rows, ascending.
@@ -30,20 +30,22 @@ fn unordered<E>(_: E) -> SegmentError {
 }
 
 impl Evaluator<'_> {
-    /// Caches the result of `find`, which returns matching patterns and possible rows.
+    /// Caches the result of `find`, which returns the certain and the possible matches.
     pub(super) fn candidates(
         &self,
         key: Derived,
         key_bytes: usize,
-        find: &dyn Fn() -> Result<(PatternSet, MatchSet), SegmentError>,
+        find: &dyn Fn() -> Result<(MatchSet, MatchSet), SegmentError>,
     ) -> Result<Arc<Candidates>, SegmentError> {
         self.reader.segment.file.cached(key, || {
             let (found, open) = find()?;
-            let open = open.and_not(&MatchSet::of_patterns(found.clone()), self.reader)?;
+            let open = open.and_not(&found, self.reader)?;
             let all = 0..if open.is_empty() { 0 } else { self.reader.chunks().len() as u32 };
             let chunks = Vec::from_iter(all.filter(|chunk| self.is_wanted(*chunk, within(&open))));
-            let rows = found.or(&open.patterns).count_rows(&self.reader.pattern_rows) + open.rows.count();
-            let bytes = key_bytes + found.universe() / 4 + open.rows.heap_bytes() + 4 * chunks.len();
+            let open_rows = open.patterns.count_rows(&self.reader.pattern_rows) + open.rows.count();
+            let rows = found.count(self.reader)? + open_rows;
+            let row_bytes = found.rows.heap_bytes() + open.rows.heap_bytes();
+            let bytes = key_bytes + found.patterns.universe() / 4 + row_bytes + 4 * chunks.len();
             Ok((Candidates { found, open, chunks, rows: rows.min(self.reader.row_count()) }, bytes))
         })
     }

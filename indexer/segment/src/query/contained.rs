@@ -1,7 +1,8 @@
 //! Exact substring search in bodies.
 //!
 //! If a pattern contains the needle, all its rows match. Otherwise part of the needle is in a slot. The rows
-//! that have every run of the needle name the chunks whose columns are searched.
+//! that have every run of the needle name the chunks whose columns are searched. A needle that is one
+//! word needs no search where the word is spelled as in the dictionary.
 
 use super::candidates::Candidates;
 use super::expansion::Expansion;
@@ -39,7 +40,27 @@ fn letters_before(part: &NeedlePart, needle: &Needle) -> Option<PrecedingLetters
 impl Evaluator<'_> {
     pub(super) fn needle_candidates(&self, needle: &Needle) -> Result<Arc<Candidates>, SegmentError> {
         let key = Derived::Substring(None, needle.text.as_str().into(), needle.ignores_case);
-        self.candidates(key, needle.text.len(), &|| self.find_text(needle))
+        self.candidates(key, needle.text.len(), &|| {
+            let (patterns, open) = self.find_text(needle)?;
+            let rows = if open.rows.is_empty() { RowSet::new() } else { self.rows_with_spelling(needle)? };
+            Ok((MatchSet { patterns, rows }, open))
+        })
+    }
+
+    /// Returns rows that certainly contain a needle, because a value has it as a word in lower case.
+    fn rows_with_spelling(&self, needle: &Needle) -> Result<RowSet, SegmentError> {
+        let segment = &self.reader.segment;
+        let word = if needle.ignores_case { &needle.text.to_ascii_lowercase() } else { &needle.text };
+        if !segment.footer.summary.has_normalized_words || !word.bytes().all(|byte| byte.is_ascii_lowercase())
+        {
+            return Ok(RowSet::new());
+        }
+        let rows = self.rows_of_key(&key::text(word))?;
+        if rows.is_empty() {
+            return Ok(rows);
+        }
+        let uncertain = segment.ordinals_with(FilterKey::Normalized(word.as_bytes()))?;
+        Ok(rows.and_not(&self.whole_chunks(&uncertain)?.rows))
     }
 
     /// Returns the rows whose bodies contain the needle. Rows outside `limits` may be omitted.
@@ -71,7 +92,7 @@ impl Evaluator<'_> {
             fits_in_copy.set(self.cache_searched_columns(ordinal, &stored, searched.as_deref()));
             Ok(self.offsets_of(ordinal, &ranks))
         })?;
-        Ok(MatchSet { patterns: candidates.found.clone(), rows })
+        Ok(MatchSet { patterns: candidates.found.patterns.clone(), rows: rows.or(&candidates.found.rows) })
     }
 
     /// Returns the patterns in which an escape or a control sequence precedes a slot.

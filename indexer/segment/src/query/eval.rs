@@ -147,7 +147,7 @@ impl Evaluator<'_> {
             NodeKind::Body(body) => self.eval_body(body, limits),
             NodeKind::Substring(needle, candidates) => self.eval_substring(needle, candidates, limits),
             NodeKind::MaskedPhrase(words, candidates) => Ok(MatchSet {
-                patterns: candidates.found.clone(),
+                patterns: candidates.found.patterns.clone(),
                 rows: self.verify_phrase(words, candidates, &candidates.chunks, limits)?,
             }),
             NodeKind::Unmasked(hashes, candidates) => {

@@ -30,7 +30,7 @@ fn size_of_words(words: &[String]) -> usize {
 impl Evaluator<'_> {
     pub(super) fn phrase_candidates(&self, words: &[String]) -> Result<Arc<Candidates>, SegmentError> {
         self.candidates(Derived::Phrase(None, words.into()), size_of_words(words), &|| {
-            self.find_phrase(words)
+            self.find_phrase(words).map(|(found, open)| (MatchSet::of_patterns(found), open))
         })
     }
 

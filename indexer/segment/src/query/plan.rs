@@ -401,7 +401,7 @@ impl<'e> Node<'e> {
             NodeKind::Substring(_, candidates) | NodeKind::MaskedPhrase(_, candidates) => format!(
                 "find {}: {} whole patterns, others in the columns of {} chunks",
                 self.expr,
-                candidates.found.len(),
+                candidates.found.patterns.len(),
                 candidates.chunks.len()
             ),
             NodeKind::Found(found) => {

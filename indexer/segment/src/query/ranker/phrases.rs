@@ -45,7 +45,7 @@ impl<'e> RequiredPhrases<'e> {
             let found = found.get_or_insert_with(|| evaluator.all());
             if !found.is_empty() {
                 let candidates = evaluator.phrase_candidates(words)?;
-                let possible = MatchSet::of_patterns(candidates.found.clone()).or(&candidates.open);
+                let possible = candidates.found.or(&candidates.open);
                 *found = found.and(&possible, evaluator.reader)?;
                 required.phrases.extend((!candidates.chunks.is_empty()).then_some((words, candidates)));
             }
