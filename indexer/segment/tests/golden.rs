@@ -284,15 +284,16 @@ fn only_chunks_with_another_spelling_of_a_word_are_searched_for_it() {
         siltstone_segment::merge(&parts.map(|part| memory.reader(part)).each_ref()).unwrap()
     };
     let halves = [0, 1].map(|half| memory.build(|id| id.0 % 2 == half));
-    // The earlier segment has the first two chunks, and no entry for the capital in the second.
+    // 7a534f01 wrote the earlier segment from the first two chunks, without an entry for `Editor`.
     let mixed = [memory.build(|id| id.0 >= 2), SegmentBytes { bytes: earlier, footer_at: 0 }];
-    for (segment, searched) in
-        [(SegmentBytes { bytes, footer_at: 0 }, 5), (merged(halves), 5), (merged(mixed), 7)]
+    for (segment, certain, searched) in
+        [(SegmentBytes { bytes, footer_at: 0 }, 2, 5), (merged(halves), 2, 5), (merged(mixed), 0, 7)]
     {
         let (source, expr) = (memory.source(segment), contains("editor"));
         assert_eq!(source.count(&expr).unwrap(), 4);
         let plan = format!("{:?}", source.explain(&expr).unwrap());
-        assert!(plan.contains(&format!("columns of {searched} chunks")), "{plan}");
+        let steps = format!("{certain} rows by a posting, others in the columns of {searched} chunks");
+        assert!(plan.contains(&steps), "{plan}");
     }
 }
 

@@ -399,9 +399,10 @@ impl<'e> Node<'e> {
                 format!("match {}: read the chunks that may have it unmasked", self.expr)
             }
             NodeKind::Substring(_, candidates) | NodeKind::MaskedPhrase(_, candidates) => format!(
-                "find {}: {} whole patterns, others in the columns of {} chunks",
+                "find {}: {} whole patterns, {} rows by a posting, others in the columns of {} chunks",
                 self.expr,
                 candidates.found.patterns.len(),
+                candidates.found.rows.count(),
                 candidates.chunks.len()
             ),
             NodeKind::Found(found) => {
