@@ -6,7 +6,7 @@ cache.
 
 from collections.abc import Sequence
 
-from .queries import ALL, Dataset, Query, Selection, Template, Variant, per_step, stream
+from .queries import ALL, MESSAGE, Dataset, Query, Selection, Template, Variant, per_step, stream
 from .stages import (
     extracted_percentile,
     failure_percentage,
@@ -31,8 +31,8 @@ def trace(trace_id: str) -> Query:
     return ALL.word(trace_id, "trace_id").newest("trace id")
 
 
-def trace_part(trace_id: str) -> Query:
-    return ALL.substring(trace_id[9:23], "trace_id").newest("part of a trace id")
+def trace_part(trace_id: str, *fields: str) -> Query:
+    return ALL.substring(trace_id[9:23], *fields).newest("part of a trace id")
 
 
 def rare_word(lines: Selection, words: str) -> Template:
@@ -103,7 +103,7 @@ TEMPLATES: list[Template] = [
     lambda v: SHOP.has("duration_ms", 0).largest("10 slowest requests", "duration_ms"),
     lambda v: stream(f"team-{v.near(52):03}").word("refused").newest("small namespace: word, newest 100"),
     lambda v: trace(v.sample("trace_id")),
-    lambda v: trace_part(v.sample("trace_id")),
+    lambda v: trace_part(v.sample("trace_id"), "trace_id"),
     rare_word(ALL, "quarantined, mismatch, block, violates, ShareLock, transaction"),
     phrase_count(
         ALL,
@@ -142,6 +142,7 @@ def access_log_panel(lines: Selection) -> Query:
 GENERATED = Dataset(
     TEMPLATES,
     {
+        "message String": MESSAGE,
         "duration_ms Float64": "simpleJSONExtractFloat(body, 'duration_ms')",
         "status UInt16": "simpleJSONExtractUInt(body, 'status')",
         "method LowCardinality(String)": "simpleJSONExtractString(body, 'method')",

@@ -7,6 +7,7 @@ fields that can hold a value, and a word that narrows a scan.
 from .datasets import access_log_panel, phrase_count, rare_word, regex_count, trace, trace_part
 from .queries import (
     ALL,
+    MESSAGE,
     Dataset,
     Query,
     Selection,
@@ -75,8 +76,17 @@ def key_and_value(v: Variant) -> Query:
 def key_and_text(v: Variant) -> Query:
     country = v.text("US, DE, GB, FR, JP, BR")
     text = f'"country":"{country}"'
-    lines = APPS.where(f"card.country:={country}", f"body LIKE '%{text}%'", logql=f"|= `{text}`")
+    lines = APPS.where(f"card.country:={country}", f"card_country = '{country}'", logql=f"|= `{text}`")
     return lines.count('`"key":"text"` as line filter')
+
+
+def role_or_plan(v: Variant) -> Query:
+    value = v.text("viewer, editor, member, enterprise, admin, owner")
+    return APP.where(
+        in_fields(f'"{value}"', ["user.roles", "user.plan"]),
+        f"(has(user_roles, '{value}') OR user_plan = '{value}')",
+        logql=f'|= "{value}"',
+    ).count("value as line filter, count")
 
 
 def escaped_string(v: Variant) -> Query:
@@ -167,7 +177,7 @@ TEMPLATES: list[Template] = [
     lambda v: ALL.word(v.sample(json_text("event_id")), "event_id").newest("ULID"),
     lambda v: ALL.phrase(v.sample(json_text("request_id")), "request_id").newest("UUID"),
     uuid_start,
-    lambda v: trace_part(v.sample(json_text("trace_id"))),
+    lambda v: trace_part(v.sample(json_text("trace_id")), "trace_id"),
     address,
     phrase_count(
         ALL, "dial tcp, context deadline, reset by peer, unexpected EOF, refused by policy, from cached"
@@ -208,9 +218,7 @@ TEMPLATES: list[Template] = [
         "number as substring"
     ),
     lambda v: ALL.substring(v.sample(json_text("request_id"))[9:23], "request_id").newest("middle of a UUID"),
-    lambda v: APP.line_filter(
-        v.text("viewer, editor, member, enterprise, admin, owner"), "user.roles", "user.plan"
-    ).count("value as line filter, count"),
+    role_or_plan,
     key_and_text,
     lambda v: SIDECARS.phrase(
         v.text("200 - via_upstream, GET /v2/account, POST /v2, GET /v2/order, local default, GET /v2/invoice")
@@ -221,7 +229,13 @@ TEMPLATES: list[Template] = [
 FORMATS = Dataset(
     TEMPLATES,
     {
+        "message String": MESSAGE,
         "level LowCardinality(String)": json_text("level"),
+        "trace_id String": json_text("trace_id"),
+        "request_id String": json_text("request_id"),
+        "error_type LowCardinality(String)": json_text("type"),
+        "card_country LowCardinality(String)": json_text("country"),
+        "requestURI String": json_text("requestURI"),
         "tenant LowCardinality(String)": json_text("tenant"),
         "user_id String": json_text("id"),
         "user_plan LowCardinality(String)": json_text("plan"),

@@ -11,6 +11,11 @@ START, END, LAST_HOUR = "2026-12-24T00:00:00Z", "2026-12-25T00:00:00Z", "2026-12
 VARIANTS = 5
 # Of a dashboard's range queries.
 STEP_S = 60
+# Fills ClickHouse's column `message`, the equivalent of VictoriaLogs' `_msg`.
+MESSAGE = (
+    "if(startsWith(body, '{'), "
+    "simpleJSONExtractString(body, 'msg') || simpleJSONExtractString(body, 'message'), body)"
+)
 
 # How results are compared. lines: timestamps, in order. number, table: values by key. series: like table, by
 # step and key. top: like table, except for keys that tie for last place.
@@ -168,7 +173,9 @@ class Selection:
         return replace(self.phrase(words, *fields), native=None, logql=f'{self.logql} |= "{words}"')
 
     def substring(self, part: str, *fields: str) -> Selection:
-        return self.where(in_fields(f"*{part}*", fields), f"body LIKE '%{part}%'", logql=f'|= "{part}"')
+        columns = [*map(flat, fields), "message"] if fields else ["body"]
+        clickhouse = " OR ".join(f"{column} LIKE '%{part}%'" for column in columns)
+        return self.where(in_fields(f"*{part}*", fields), f"({clickhouse})", logql=f'|= "{part}"')
 
     def regex(self, regex: str) -> Selection:
         return self.where(f"~`{regex}`", f"match(body, {sql_string(regex)})", logql=f"|~ `{regex}`")
