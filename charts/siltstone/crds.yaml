@@ -741,7 +741,7 @@ spec:
                     - message: "must be a positive amount in quotes, such as '4.10'"
                       rule: "self.matches('^[0-9]{1,9}([.][0-9]{1,6})?$') && self.matches('[1-9]')"
                   hardQueryMillis:
-                    description: "Estimated CPU time in milliseconds at which a vector search counts as hard and is sent to the pool.\nDefault: 50."
+                    description: "CPU time in milliseconds from which a vector search is hard, and runs on the pool if that is cheaper.\nWith 0, every search that the pool can run does. Default: 1."
                     format: int32
                     maximum: 3600000.0
                     minimum: 0.0

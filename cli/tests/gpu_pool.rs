@@ -8,6 +8,7 @@ use crate::support::{Signal, WAIT_TIMEOUT, cli_with, siltstone, text, wait_until
 use serde_json::{Value, json};
 use siltstone_core::{Clock, SystemClock};
 use siltstone_proto::v1::{AnswerInfo, ExplainRequest, QuerySpec, SearchWay};
+use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
@@ -19,7 +20,7 @@ const LIVE: usize = 300;
 /// Later rows repeat these vectors, so that there are ties.
 const DISTINCT: usize = 5_000;
 const K: usize = 10;
-const WORKER: [&str; 4] = ["--roles", "gpu", "--gpu-backend", "cpu"];
+pub(crate) const CPU_WORKER: [&str; 4] = ["--roles", "gpu", "--gpu-backend", "cpu"];
 const ALL_DAY: &str = "00:00-24:00";
 /// A price at which one millisecond costs 1.
 const PRICE: &str = "3600000";
@@ -36,6 +37,25 @@ fn entry(row: usize) -> (Value, Vec<f32>) {
     let entry = json!({"timestamp_ms": 1_700_000_000_000_u64, "namespace": "shop", "row": row,
         "shard_uri": format!("s3://logs/{row}")});
     (entry, numbers((row % DISTINCT) as u64 + 1).take(DIMENSION).collect())
+}
+
+/// Runs `siltstone metadata gpu-pool`.
+pub(crate) fn gpu_pool(indexers: &Indexers, args: &[&str]) -> String {
+    let output = siltstone(&["metadata", "gpu-pool"])
+        .args(args)
+        .args(["--group", &indexers.group.addresses()])
+        .output()
+        .unwrap();
+    assert!(output.status.success(), "{}", text(&output.stderr));
+    text(&output.stdout)
+}
+
+/// Builds the mock driver in a directory, and starts a CUDA worker that loads it.
+pub(crate) fn add_cuda_worker(indexers: &mut Indexers, directory: &Path) -> usize {
+    let build = concat!(env!("CARGO_MANIFEST_DIR"), "/../indexer/vector/cuda/build");
+    let driver = directory.join("libcuda.so.1");
+    assert!(Command::new(build).arg("--check").arg("--emulator").arg(driver).status().unwrap().success());
+    indexers.add_with(&["--roles", "gpu"], &[("LD_LIBRARY_PATH", directory.to_str().unwrap())])
 }
 
 /// Two indexers that hold a data set, and the workers of their GPU pool.
@@ -58,28 +78,18 @@ impl GpuCluster {
         Self { indexers, dataset, zone }
     }
 
-    fn gpu_pool(&self, args: &[&str]) -> String {
-        let output = siltstone(&["metadata", "gpu-pool"])
-            .args(args)
-            .args(["--group", &self.indexers.group.addresses()])
-            .output()
-            .unwrap();
-        assert!(output.status.success(), "{}", text(&output.stderr));
-        text(&output.stdout)
-    }
-
     fn set(&self, peak: &str, daily_cap: u64, hard_ms: u32) {
         let zone = &self.zone;
         let caps = format!("--daily-cap {daily_cap} --monthly-cap 999999");
         let line = format!(
             "set --peak {peak} --time-zone {zone} --price-per-hour {PRICE} {caps} --hard-query-ms {hard_ms}"
         );
-        self.gpu_pool(&line.split(' ').collect::<Vec<_>>());
+        gpu_pool(&self.indexers, &line.split(' ').collect::<Vec<_>>());
     }
 
     /// Returns the budget that queries have settled and reserved today.
     fn ledger(&self) -> [u64; 2] {
-        let shown = self.gpu_pool(&["show", "--json"]);
+        let shown = gpu_pool(&self.indexers, &["show", "--json"]);
         let mut rows = shown.lines().map(|line| line.parse::<Value>().unwrap());
         let row = rows.find(|row| row["account"] == "queries" && row["period"] == "day").unwrap();
         ["settled", "reserved"].map(|field| row[field].as_u64().unwrap())
@@ -134,17 +144,13 @@ impl GpuCluster {
 #[tokio::test]
 async fn cuda_worker_with_mock_driver_returns_the_results_of_the_cpu() {
     let drivers = tempfile::tempdir().unwrap();
-    let build = concat!(env!("CARGO_MANIFEST_DIR"), "/../indexer/vector/cuda/build");
-    let driver = drivers.path().join("libcuda.so.1");
-    assert!(Command::new(build).args(["--check", "--emulator"]).arg(driver).status().unwrap().success());
     let mut cluster = GpuCluster::start().await;
     let mut questions = Vec::new();
     for first_row in [0, 1, 3_333, 6_900] {
         questions.push(cluster.question(first_row, SearchWay::Exact).await);
     }
     cluster.set(ALL_DAY, CAP, 0);
-    let library_path = ("LD_LIBRARY_PATH", drivers.path().to_str().unwrap());
-    cluster.indexers.add_with(&["--roles", "gpu", "--gpu-backend", "cuda"], &[library_path]);
+    add_cuda_worker(&mut cluster.indexers, drivers.path());
     for question in &questions {
         cluster.until(question, "gpu.").await;
     }
@@ -159,13 +165,8 @@ async fn expensive_searches_use_pool_at_peak_until_cap() {
     let filtered = cluster.question(3_333, SearchWay::default()).await;
 
     cluster.set("18:00-20:00", CAP, 1);
-    let first = cluster.indexers.add(&WORKER);
+    let first = cluster.indexers.add(&CPU_WORKER);
     cluster.until(&hard, "cpu the GPU pool is off until 18:00").await;
-    assert_eq!(cluster.ledger(), [0, 0]);
-
-    cluster.set(ALL_DAY, CAP, 1);
-    cluster.until(&hard, "gpu.").await;
-    cluster.until(&easy, "cpu.").await;
     let explained = cluster.indexers[0]
         .search()
         .await
@@ -175,9 +176,14 @@ async fn expensive_searches_use_pool_at_peak_until_cap() {
         .into_inner()
         .plan;
     assert!(
-        explained.contains("hard: at peak hours they run on the GPU pool, for 1.3584 at most"),
+        explained.contains("hard: at peak hours they run on the GPU pool, for 1.00896 at most"),
         "{explained}"
     );
+    assert_eq!(cluster.ledger(), [0, 0]);
+
+    cluster.set(ALL_DAY, CAP, 1);
+    cluster.until(&hard, "gpu.").await;
+    cluster.until(&easy, "cpu.").await;
     cluster.set(ALL_DAY, CAP, 0);
     tokio::join!(
         cluster.until(&hard, "gpu."),
@@ -195,7 +201,7 @@ async fn expensive_searches_use_pool_at_peak_until_cap() {
     wait_until("blocks come back", || cluster.ledger()[1] == 0 || begun.elapsed() > WAIT_TIMEOUT / 2);
     let cap = cluster.ledger().iter().sum::<u64>() / MILLION + 40;
     cluster.set(ALL_DAY, cap, 0);
-    let second = cluster.indexers.add(&WORKER);
+    let second = cluster.indexers.add(&CPU_WORKER);
     cluster.until(&hard, "gpu.").await;
     cluster.until(&planned, "cpu budget spent until 00:00").await;
 
@@ -211,7 +217,7 @@ async fn expensive_searches_use_pool_at_peak_until_cap() {
         "BG-1: {charged} charged, {booked} booked, the cap is {cap}"
     );
 
-    assert_eq!(cluster.gpu_pool(&["off"]), "no GPU pool is configured\n");
+    assert_eq!(gpu_pool(&cluster.indexers, &["off"]), "no GPU pool is configured\n");
     cluster.until(&hard, "cpu.").await;
 }
 
@@ -224,7 +230,7 @@ fn worker_exits_if_its_block_has_expired() {
         &[
             &["indexer", "--group", "127.0.0.1:1", "--listen", "127.0.0.1:0", "--exit-at-ms", "1"],
             &paths[..],
-            &WORKER,
+            &CPU_WORKER,
         ]
         .concat(),
         None,

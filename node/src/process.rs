@@ -328,7 +328,7 @@ impl Process {
     /// # Errors
     /// Returns an error if the server failed.
     pub async fn wait(&mut self) -> Result<Stop, ProcessError> {
-        let gpu = self.node.indexer().gpu_batcher().cloned();
+        let gpu = self.node.indexer().gpu_worker().cloned();
         tokio::select! {
             Some(error) = async { Some(gpu?.failure().await) } =>
                 Ok(Stop::Fatal(FatalNodeError::Gpu { cause: error.to_string() })),

@@ -149,11 +149,10 @@ fn query(way: VectorSearchMode) -> (RowFilter, EntryVectorQuery) {
 async fn search(views: &Views, way: VectorSearchMode) -> SearchOutcome {
     let view = views.open(&["shop".to_owned()], None).await.unwrap();
     let (filter, query) = query(way);
-    let found = tokio::task::spawn_blocking(move || {
-        search_entry_vectors(&view.namespaces, &filter, &query, LIMIT, &GpuPool::default())
-    })
-    .await
-    .expect("no panic");
+    let found =
+        tokio::task::spawn_blocking(move || search_entry_vectors(&view.namespaces, &filter, &query, LIMIT))
+            .await
+            .expect("no panic");
     let found = found.expect("the stored vectors are sound, so there is an answer");
     (found.rows.iter().map(|row| (row.distance.unwrap(), row.address)).collect(), found.degraded)
 }

@@ -6,7 +6,6 @@ use siltstone_format::manifest::{Manifest, Retention, retention_key};
 use siltstone_metadata_client::local::ProposalFault;
 use siltstone_metadata_client::{MetadataClient, MetadataClientExt};
 use siltstone_query::{ParseOptions, TimeRange, parse};
-use siltstone_search::gpu::GpuPool;
 use siltstone_search::query::{
     EntryVectorQuery, Order, PatternRank, RowFilter, VectorSource, count, patterns, search,
     search_entry_vectors,
@@ -77,8 +76,7 @@ async fn counts(indexer: &TestIndexer, namespace: &str) -> [u64; 4] {
     let near = EntryVectorQuery::nearest(VectorSource::Vector(vec![1.0, 1.0]));
     let run = move || {
         let found = search(&view.namespaces, &all, Order::Newest, 1_000).unwrap();
-        let by_vector =
-            search_entry_vectors(&view.namespaces, &all, &near, 1_000, &GpuPool::default()).unwrap();
+        let by_vector = search_entry_vectors(&view.namespaces, &all, &near, 1_000).unwrap();
         assert_eq!(by_vector.degraded, Vec::<String>::new());
         let patterns = patterns(&view.namespaces, &all, PatternRank::Count, 1_000, false).unwrap();
         [

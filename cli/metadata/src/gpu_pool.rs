@@ -44,7 +44,8 @@ pub struct SetArgs {
     /// Maximum spending per month.
     #[arg(long, value_name = "AMOUNT")]
     monthly_cap: Money,
-    /// Estimated CPU time at which a search counts as hard and is eligible for the GPU pool.
+    /// CPU time from which a vector search is hard, and runs on the pool if that is cheaper. With 0, every
+    /// search that the pool can run does.
     #[arg(long, default_value_t = HARD_QUERY_MS_DEFAULT, value_name = "MS")]
     hard_query_ms: u32,
     #[command(flatten)]

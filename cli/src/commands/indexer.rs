@@ -12,7 +12,7 @@ pub(crate) async fn indexer(args: &IndexerArgs, clock: &dyn Clock) -> Result<(),
     let mut node =
         NodeConfig::new(args.data.clone(), args.roles).following(dev::group(&args.group, &args.tls)?);
     node.store = Some(dev::store(&args.store)?);
-    node.indexer.gpu_backend = args.gpu_backend;
+    node.indexer.gpu.backend = args.gpu_backend;
     // Permission to write to a namespace includes creating it, because only the writer knows its name.
     node.indexer.ingest.auto_create_namespaces = true;
     tokio::select! {

@@ -8,7 +8,7 @@ use siltstone_proto::v1::ingest_client::IngestClient;
 use siltstone_proto::v1::value::Kind;
 use siltstone_proto::v1::{Attribute, LogEntry, SettleRequest, Value, WriteRequest};
 use siltstone_testkit::Rng;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 /// The prefix and the marker of each namespace.
 pub(super) const NAMESPACES: [(&str, &str); 4] =
@@ -69,23 +69,29 @@ fn entry(namespace: usize, number: u64) -> LogEntry {
     }
 }
 
-/// Starts a server that knows all tokens and has the given namespaces. `SILTSTONE_PROGRAM` selects another
-/// binary.
-pub(super) async fn start_server(directory: &Path, namespaces: &[usize]) -> Server {
+/// Writes a file with all tokens, and returns its path.
+pub(super) fn write_tokens(directory: &Path) -> PathBuf {
     let mut tokens = vec![json!({"token": ADMIN_TOKEN, "principal": "admin", "read": ["*"], "write": ["*"],
             "administer": ["*"]})];
     tokens.extend(READERS.iter().enumerate().map(|(number, (token, readable))| {
         json!({"token": token, "principal": format!("reader{number}"),
             "read": readable.iter().copied().map(namespace_name).collect::<Vec<_>>()})
     }));
+    let path = directory.join("tokens.json");
+    std::fs::write(&path, json!(tokens).to_string()).unwrap();
+    path
+}
+
+/// Starts a server that knows all tokens and has the given namespaces. `SILTSTONE_PROGRAM` selects another
+/// binary.
+pub(super) async fn start_server(directory: &Path, namespaces: &[usize]) -> Server {
     std::fs::create_dir(directory).unwrap();
-    std::fs::write(directory.join("tokens.json"), json!(tokens).to_string()).unwrap();
     let mut command = command(std::env::var_os("SILTSTONE_PROGRAM").unwrap_or_else(|| SILTSTONE.into()));
     command
         .args(["dev", "--listen", "127.0.0.1:0", "--data"])
         .arg(directory.join("data"))
         .arg("--tokens")
-        .arg(directory.join("tokens.json"));
+        .arg(write_tokens(directory));
     let server = Server::spawn(&mut command);
 
     let url = format!("http://{}", server.grpc);

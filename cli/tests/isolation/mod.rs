@@ -9,6 +9,7 @@
 mod client;
 mod data;
 mod requests;
+mod vectors;
 
 use crate::support::WAIT_TIMEOUT;
 use client::Client;

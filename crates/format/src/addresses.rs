@@ -3,9 +3,9 @@
 
 use crate::manifest::CheckedRange;
 use crate::wire::{DecodeError, WireReader, check_range, put_varint};
-use siltstone_core::bitmap::{BLOCK_WORDS, Block};
+use siltstone_core::bitmap::Block;
 use siltstone_core::{ChunkId, RowAddress};
-use std::ops::{Range, RangeInclusive};
+use std::ops::Range;
 
 const BLOCK: &str = "a vector index's addresses";
 
@@ -81,12 +81,8 @@ impl AddressRuns {
 
     /// The rows of each run and its first address, in ascending order.
     pub fn runs(&self) -> impl Iterator<Item = (Range<u32>, RowAddress)> {
-        self.runs_from(0)
-    }
-
-    fn runs_from(&self, run: usize) -> impl Iterator<Item = (Range<u32>, RowAddress)> {
-        let ends = self.starts[run..].iter().skip(1).map(|(first, _)| *first).chain([self.rows]);
-        self.starts[run..].iter().zip(ends).map(|((first, address), end)| (*first..end, *address))
+        let ends = self.starts.iter().skip(1).map(|(first, _)| *first).chain([self.rows]);
+        self.starts.iter().zip(ends).map(|((first, address), end)| (*first..end, *address))
     }
 
     /// Returns one bit for each row, given the selected offsets of each chunk.
@@ -104,36 +100,6 @@ impl AddressRuns {
             }
         }
         words
-    }
-
-    /// Copies the bits of the rows in a range of chunks to a bitmap in which they are zero.
-    pub fn copy_chunks(&self, chunks: &RangeInclusive<ChunkId>, source: &[u64], target: &mut [u64]) {
-        let row_of = |run: usize| self.starts.get(run).map_or(self.rows, |(row, _)| *row) as usize;
-        let start = row_of(self.starts.partition_point(|(_, first)| first.chunk() < *chunks.start()));
-        let end = row_of(self.starts.partition_point(|(_, first)| first.chunk() <= *chunks.end()));
-        let head_end = start.next_multiple_of(64).min(end);
-        let tail_start = head_end.max(end / 64 * 64);
-        copy_bits(source, start, target, start, head_end - start);
-        let words = head_end / 64..tail_start / 64;
-        target[words.clone()].copy_from_slice(&source[words]);
-        copy_bits(source, tail_start, target, tail_start, end - tail_start);
-    }
-
-    /// The inverse of [`bitmap`](Self::bitmap), for one chunk. Returns `None` if the index has none of its
-    /// rows, or if a word is unknown.
-    #[must_use]
-    pub fn offsets(&self, chunk: ChunkId, word_at: &dyn Fn(usize) -> Option<u64>) -> Option<Block> {
-        let runs = self.runs_from(self.starts.partition_point(|(_, first)| first.chunk() < chunk));
-        let mut offsets = None;
-        for (rows, first) in runs.take_while(|(_, first)| first.chunk() == chunk) {
-            let mut words = [0; BLOCK_WORDS + 1];
-            for (word, at) in words.iter_mut().zip(rows.start / 64..rows.end.div_ceil(64)) {
-                *word = word_at(at as usize)?;
-            }
-            let target = &mut offsets.get_or_insert(Block::EMPTY).0;
-            copy_bits(&words, rows.start as usize % 64, target, first.offset(), rows.len());
-        }
-        offsets
     }
 
     /// Returns the memory usage in bytes.
@@ -174,6 +140,22 @@ mod tests {
             prop_assert_eq!(decode(&encode_addresses(&addresses)), Ok(addresses));
             if let Ok(addresses) = decode(&bytes) {
                 prop_assert!(addresses.is_sorted_by(|left, right| left < right));
+            }
+        }
+
+        #[test]
+        fn a_bitmap_has_the_rows_whose_address_matches(
+            gaps in prop::collection::btree_set(0..6_000_u64, 0..40),
+            matches in prop::collection::btree_set(0..4_096_u64, 0..2_000),
+        ) {
+            let addresses: Vec<_> =
+                (0..6_000).filter(|address| !gaps.contains(address)).map(RowAddress::from_u64).collect();
+            let words = AddressRuns::new(&addresses).bitmap(&|chunk| {
+                let own = matches.iter().filter(|address| *address / 2_048 == chunk.0);
+                (chunk.0 < 2).then(|| own.map(|address| (address % 2_048) as u16).collect())
+            });
+            for (row, address) in addresses.iter().enumerate() {
+                prop_assert_eq!(words[row / 64] >> (row % 64) & 1 == 1, matches.contains(&address.as_u64()));
             }
         }
 

@@ -1,6 +1,8 @@
 //! Searches of clustered indexes, compared with a scan.
 
-use crate::common::clustered::{Access, Corpus, LIMIT, Source, Stored, request, write, write_labelled};
+use crate::common::clustered::{
+    Access, Corpus, LIMIT, Source, Stored, request, write, write_labelled, write_tagged,
+};
 use crate::common::{distance, space};
 use siltstone_testkit::Rng;
 use siltstone_vector::clustered::{
@@ -138,12 +140,48 @@ fn labels_bitmaps_and_deleted_rows_together_keep_the_recall() {
         let recalls = LARGE.queries.iter().map(|(query, _)| {
             let request = request(query, Metric::Cosine);
             let search = ClusteredSearch::new(&indexes, None, &request).unwrap();
-            let (found, _) = search.run(&Source(&parts, Access::Resident, &is_deleted)).unwrap();
+            let (found, _) = search.run(&Source(&parts, Access::Resident, &is_deleted, &|_| true)).unwrap();
             let found: Vec<_> = found.iter().map(|candidate| candidate.row as usize).collect();
             LARGE.corpus.recall(&request, keep, &found)
         });
         let recall = recalls.sum::<f64>() / QUERIES as f64;
         assert!(recall >= RECALL_MIN, "{rows} rows, labels {wanted:?}: recall {recall}");
+    }
+}
+
+#[test]
+fn time_ranges_of_any_length_keep_the_recall_with_late_rows_and_unset_clocks() {
+    const SECOND: i64 = 1_000_000_000;
+    const START: i64 = 1_772_323_200 * SECOND;
+    let vectors = &LARGE.corpus.vectors;
+    let label_of = |row: usize| ["web", "db"][usize::from(row.is_multiple_of(3))];
+    for has_unset_clocks in [false, true] {
+        let time_of = |row: usize| match row {
+            _ if has_unset_clocks && row % 1_000 == 999 => 0,
+            _ if row % 50 == 49 => START + (row * 7 % ROWS) as i64 * SECOND,
+            _ => START + row as i64 * SECOND,
+        };
+        let tags = (0..ROWS).map(|row| (label_of(row), time_of(row)));
+        let parts = [Stored::open(write_tagged(vectors, tags, Threads::new(2)).into()).unwrap()];
+        let index = &parts[0].index;
+        for (rows, only_web) in [(ROWS / 4 * 3, false), (ROWS / 30, false), (ROWS / 30, true), (15, false)] {
+            // The range begins at a row's time and ends just before another's.
+            let times = time_of(1_001)..=time_of(1_001) + rows as i64 * SECOND - 1;
+            let is_within = |row: u32| times.contains(&time_of(row as usize));
+            let keep = |row: usize| is_within(row as u32) && (!only_web || label_of(row) == "web");
+            let labels = only_web.then_some([false, true].as_slice());
+            let indexes = [SearchedIndex { labels, times: Some(&times), ..SearchedIndex::new(0, index) }];
+            let recalls = LARGE.queries.iter().map(|(query, _)| {
+                let request = request(query, Metric::Cosine);
+                let search = ClusteredSearch::new(&indexes, None, &request).unwrap();
+                let (found, _) =
+                    search.run(&Source(&parts, Access::Resident, &|_| false, &is_within)).unwrap();
+                let found: Vec<_> = found.iter().map(|candidate| candidate.row as usize).collect();
+                LARGE.corpus.recall(&request, keep, &found)
+            });
+            let recall = recalls.sum::<f64>() / QUERIES as f64;
+            assert!(recall >= RECALL_MIN, "{rows} rows, {only_web}, {has_unset_clocks}: recall {recall}");
+        }
     }
 }
 
@@ -156,7 +194,8 @@ fn lists_of_deleted_rows_do_not_end_a_search_with_a_distance_threshold() {
         |row: u32| distance(Metric::Cosine, request.vector, &LARGE.corpus.vectors[row as usize]) < limit;
     let indexes = [SearchedIndex::new(0, &LARGE.corpus.parts[0].index)];
     let search = ClusteredSearch::new(&indexes, None, &request).unwrap();
-    let (found, _) = search.run(&Source(&LARGE.corpus.parts, Access::Resident, &is_deleted)).unwrap();
+    let (found, _) =
+        search.run(&Source(&LARGE.corpus.parts, Access::Resident, &is_deleted, &|_| true)).unwrap();
     assert!(found.len() >= LIMIT && !found.iter().any(|candidate| is_deleted(candidate.row)), "{found:?}");
 }
 

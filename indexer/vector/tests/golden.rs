@@ -60,6 +60,7 @@ fn version_3_indexes_are_read_and_written_unchanged() {
     assert_eq!(stored.names(), names);
     assert!((0..150).all(|row| stored.is_selected(&[false, true, false], row) == (row % 3 == 1)));
     let times = golden.index.times().expect("times");
-    assert_eq!(times.word_within(1, &(65_500_000..=68_500_000)), Some(0b11100));
+    let within = (64..70).map(|row| times.is_within(row, &(65_500_000..=68_500_000)).unwrap());
+    assert_eq!(Vec::from_iter(within), [false, false, true, true, true, false]);
     assert_eq!(golden.bytes, written, "a builder gives the same bytes on every machine");
 }

@@ -16,7 +16,7 @@ use siltstone_runtime::memory::MemoryShares;
 use siltstone_runtime::retry_policy::RetryPolicy;
 use siltstone_runtime::storage::{CacheConfig, StorageConfig};
 use siltstone_runtime::usage::UsageConfig;
-use siltstone_search::gpu::BackendKind;
+use siltstone_search::gpu::GpuWorkerConfig;
 use siltstone_search::view::ViewConfig;
 
 /// The settings of all roles.
@@ -42,8 +42,8 @@ pub struct IndexerConfig {
     pub usage: UsageConfig,
     /// Storage of usage records for cost reports.
     pub costs: CostConfig,
-    /// The search backend of the `gpu` role.
-    pub gpu_backend: BackendKind,
+    /// The `gpu` role.
+    pub gpu: GpuWorkerConfig,
     pub gc: GcConfig,
     /// Raising of the storage version.
     pub upgrade: UpgradeConfig,

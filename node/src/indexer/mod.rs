@@ -65,7 +65,7 @@ struct Inner {
     costs: CostTracker,
     embedder: Option<Arc<EmbedJob>>,
     gpu_pool: GpuPool,
-    gpu_batcher: Option<GpuBatcher>,
+    gpu_worker: Option<GpuWorker>,
     /// Dropped last: dropping it ends the background tasks.
     _tasks: JoinSet<()>,
 }
@@ -132,8 +132,10 @@ impl Indexer {
             tasks.spawn(cache.sweep(metadata.clone(), Duration::from_millis(config.gc.round_ms)));
         }
         // Start before joining the cluster, so that a worker without a device never receives work.
-        let batcher =
-            if roles.has(Role::Gpu) { Some(GpuBatcher::start(config.gpu_backend).await?) } else { None };
+        let batcher = match roles.has(Role::Gpu) {
+            true => Some(GpuBatcher::start(config.gpu.backend, config.gpu.table_bytes_max).await?),
+            false => None,
+        };
         let cluster = match peers {
             Some(port) => {
                 Cluster::join(port, roles, metadata.clone(), keeper.clone(), config.retry_policy, &mut tasks)
@@ -171,16 +173,14 @@ impl Indexer {
         }
         siltstone_search::executor::join(&views, &runtime.cluster, &runtime.usage);
         let costs = CostTracker::start(config.costs, &runtime);
-        if let Some(batcher) = batcher.clone() {
-            GpuWorker::start(batcher, &runtime, &mut tasks);
-        }
+        let gpu_worker = batcher.map(|batcher| GpuWorker::start(batcher, config.gpu, &runtime, &mut tasks));
         let gpu_pool = if roles.has(Role::Search) && runtime.cluster.id().is_some() {
             GpuPool::start(&runtime, &mut tasks)
         } else {
             GpuPool::default()
         };
         if roles.has(Role::Search) {
-            siltstone_search::query::serve_vector_searches(&views, &runtime.cluster, &gpu_pool);
+            siltstone_search::query::serve_vector_searches(&views, &runtime.cluster);
         }
         let mut ingest = None;
         if roles.has(Role::Ingest) {
@@ -233,7 +233,7 @@ impl Indexer {
                 costs,
                 embedder,
                 gpu_pool,
-                gpu_batcher: batcher,
+                gpu_worker,
                 _tasks: tasks,
             }),
         })
@@ -279,10 +279,10 @@ impl Indexer {
         &self.inner.runtime.cluster
     }
 
-    /// The backend of the `gpu` role, if this process has that role.
+    /// The `gpu` role, if this process has it.
     #[must_use]
-    pub fn gpu_batcher(&self) -> Option<&GpuBatcher> {
-        self.inner.gpu_batcher.as_ref()
+    pub fn gpu_worker(&self) -> Option<&GpuWorker> {
+        self.inner.gpu_worker.as_ref()
     }
 
     /// The pool that expensive vector searches are offloaded to.
@@ -320,6 +320,7 @@ impl Indexer {
         row_families(&mut families, &runtime.metadata.manifest(), runtime.clock.now_ms());
         index_families(&mut families, &runtime.metadata.manifest());
         self.gpu_pool().add_metrics(&mut families);
+        GpuWorker::add_metrics(self.gpu_worker(), &mut families);
         memory_families(&mut families, &views.held());
         if let Some(cache) = runtime.readers.packs.disk_cache() {
             cache.families(&mut families);

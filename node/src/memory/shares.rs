@@ -1,7 +1,7 @@
 //! Divides the memory limit between components. Pure.
 
 use crate::{CacheConfig, IndexerConfig, Role, Roles};
-use MemoryConsumer::{Cache, DiskCache, Live, Pool};
+use MemoryConsumer::{Cache, DiskCache, GpuLoads, GpuTable, Live, Pool};
 use siltstone_jobs::seal::SealConfig;
 use siltstone_runtime::memory::MemoryUse;
 
@@ -26,10 +26,14 @@ enum MemoryConsumer {
     Cache,
     /// Blocks being written to the disk cache, and its index.
     DiskCache,
+    /// The vectors of a GPU worker, if it has the CPU backend.
+    GpuTable,
+    /// Vectors on their way to a GPU worker's table.
+    GpuLoads,
 }
 
 /// Each consumer, its share, and the roles that need it.
-const SHARES: [(MemoryConsumer, u64, &[Role]); 13] = [
+const SHARES: [(MemoryConsumer, u64, &[Role]); 15] = [
     (Pool(MemoryUse::Bodies), 4, &[Role::Ingest]),
     (Pool(MemoryUse::Writes), 14, &[Role::Ingest]),
     (Pool(MemoryUse::HeldWrites), 1, &[Role::Ingest]),
@@ -43,6 +47,8 @@ const SHARES: [(MemoryConsumer, u64, &[Role]); 13] = [
     (Cache, 8, &[Role::Ingest, Role::Build, Role::Search, Role::Embed, Role::Gpu]),
     (Cache, 23, &[Role::Search]),
     (DiskCache, 6, &[Role::Build, Role::Search, Role::Embed]),
+    (GpuTable, 24, &[Role::Gpu]),
+    (GpuLoads, 8, &[Role::Gpu]),
 ];
 
 /// The memory shares for a set of roles.
@@ -84,7 +90,19 @@ impl Shares {
 pub(crate) fn fit(config: &mut IndexerConfig, roles: Roles, limit_bytes: u64) {
     let shares = Shares::new(roles, limit_bytes.max(LIMIT_BYTES_MIN));
     let IndexerConfig {
-        memory, requests, ingest, seal, merge, rewrite, index, embed, view, live, cache, ..
+        memory,
+        requests,
+        ingest,
+        seal,
+        merge,
+        rewrite,
+        index,
+        embed,
+        view,
+        live,
+        cache,
+        gpu,
+        ..
     } = config;
     for purpose in MemoryUse::ALL {
         lower(&mut memory[purpose], shares.of(Pool(purpose)).max(SHARE_BYTES_MIN));
@@ -121,17 +139,18 @@ pub(crate) fn fit(config: &mut IndexerConfig, roles: Roles, limit_bytes: u64) {
     memory[MemoryUse::Seals] = building;
     lower(&mut memory[MemoryUse::Jobs], (building + index.bytes_max).max(SHARE_BYTES_MIN));
 
+    lower(&mut gpu.table_bytes_max, shares.of(GpuTable));
+    lower(&mut gpu.loading_bytes_max, shares.of(GpuLoads));
+
     let mut cached = shares.of(Cache) + live_share;
-    let spare = shares.bytes.saturating_sub(memory.total() + cache_bytes(cache) + cached);
+    let of_gpu = shares.of(GpuTable) + shares.of(GpuLoads);
+    let spare = shares.bytes.saturating_sub(memory.total() + cache_bytes(cache) + cached + of_gpu);
     if roles.has(Role::Search) {
         // The cache and the queries share what the others leave unused.
         let more = (spare / 6).min(QUERY_BYTES_AMPLE.saturating_sub(memory[MemoryUse::Results]));
         memory[MemoryUse::Results] += more;
         memory[MemoryUse::Leaves] += more;
         cached += spare - 2 * more;
-    } else if roles.has(Role::Gpu) {
-        // The remainder is for indexes that are being loaded.
-        cached = cached / 5 * 4;
     }
     // A sealing backlog borrows from the cache, because its rows would otherwise be decoded again.
     lower(&mut live.bytes_max, (cached / 5 * 4).max(live_share));
@@ -197,12 +216,15 @@ mod tests {
         config.memory.total()
             + config.view.cache_bytes_max.max(config.live.bytes_max)
             + cache_bytes(&config.cache)
+            + config.gpu.table_bytes_max
+            + config.gpu.loading_bytes_max
     }
 
     #[test]
     fn memory_budgets_sum_below_the_limit() {
         for mib in [256, 384, 512, 1 << 10, 2 << 10, 4 << 10, 8 << 10, 64 << 10] {
-            for roles in ["ingest,build,search,embed", "ingest", "search", "build,embed"] {
+            for roles in ["ingest,build,search,embed", "ingest", "search", "build,embed", "gpu", "search,gpu"]
+            {
                 let taken = sum(&fitted(roles, mib << 20)) + RESERVED_BYTES;
                 assert!(taken <= mib << 20, "{roles} on {mib} MiB may take {} MiB", taken >> 20);
             }
@@ -216,7 +238,7 @@ mod tests {
         assert!(config.view.cache_bytes_max > 2 * cache_bytes_max, "{}", config.view.cache_bytes_max);
         let view = ViewConfig { result_bytes_max, cache_bytes_max, ..config.view };
         assert_eq!(
-            format!("{:?}", IndexerConfig { view, memory: default.memory, ..config }),
+            format!("{:?}", IndexerConfig { view, memory: default.memory, gpu: default.gpu, ..config }),
             format!("{default:?}")
         );
         assert!(config.memory[MemoryUse::Results] >= QUERY_BYTES_AMPLE);

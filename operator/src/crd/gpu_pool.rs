@@ -44,8 +44,8 @@ pub struct GpuPool {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0, max = 120))]
     pub warmup_minutes: Option<i32>,
-    /// Estimated CPU time in milliseconds at which a vector search counts as hard and is sent to the pool.
-    /// Default: 50.
+    /// CPU time in milliseconds from which a vector search is hard, and runs on the pool if that is cheaper.
+    /// With 0, every search that the pool can run does. Default: 1.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0, max = 3_600_000))]
     pub hard_query_millis: Option<i32>,

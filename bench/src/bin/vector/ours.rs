@@ -157,6 +157,10 @@ impl SectionSource for MemoryIndex<'_> {
         Err(VectorError::Request { reason: "unexpected fetch" })
     }
 
+    fn is_within_times(&self, _: usize, _: u32) -> Result<bool, VectorError> {
+        Err(VectorError::Request { reason: "the benchmark has no time ranges" })
+    }
+
     fn is_remote(&self) -> bool {
         false
     }

@@ -3,8 +3,8 @@
 use crate::budget::{Money, Schedule};
 use serde::{Deserialize, Serialize};
 
-/// Below this, the round trip to a worker and the wait for its next batch cancel most of the gain.
-pub const HARD_QUERY_MS_DEFAULT: u32 = 50;
+/// Below this, a search saves little CPU time on the pool, and would take ten times as long.
+pub const HARD_QUERY_MS_DEFAULT: u32 = 1;
 
 /// The pool's schedule, price, spending caps and query threshold.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -17,6 +17,6 @@ pub struct Policy {
     pub daily_cap: Money,
     /// The maximum spending per calendar month.
     pub monthly_cap: Money,
-    /// The estimated CPU time at which a search counts as hard.
+    /// The CPU time from which a search is hard, and runs on the pool if that is cheaper. With 0, all do.
     pub hard_query_ms: u32,
 }

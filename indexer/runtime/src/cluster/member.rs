@@ -24,6 +24,17 @@ pub struct Member {
     pub roles: Roles,
 }
 
+impl Member {
+    /// Returns the position of the member that ranks first for a key, or 0 if there is none.
+    #[must_use]
+    pub fn first_for(members: &[Self], key: u64) -> usize {
+        if members.len() < 2 {
+            return 0;
+        }
+        (0..members.len()).max_by_key(|at| preference(&members[*at], key)).unwrap_or_default()
+    }
+}
+
 pub(super) fn job_name(roles: Roles, address: &str) -> String {
     format!("{JOB_PREFIX}{roles} {address}")
 }
@@ -69,7 +80,9 @@ mod tests {
     fn keys_spread_evenly_and_move_only_to_new_member() {
         let first = |count, key| {
             let mut members = members(count);
+            let first = Member::first_for(&members, key);
             rank(&mut members, key);
+            assert_eq!(members[0].id.0 as usize, first);
             members[0].id.0 as usize
         };
         let mut shares = [0; 4];

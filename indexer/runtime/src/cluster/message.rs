@@ -47,7 +47,7 @@ pub enum PeerMethod {
     EmbedProgress,
     /// Executes a query plan on some segments.
     Plan,
-    /// Searches a vector index as a worker of the GPU pool.
+    /// Searches vector indexes as a worker of the GPU pool.
     Scan,
     /// Searches the vector indexes that are placed on the peer.
     VectorSearch,
@@ -77,8 +77,8 @@ impl PeerMethod {
             Self::Rejections => siltstone_proto::peer::REJECTIONS_METHOD,
             Self::EmbedProgress => "embed_progress",
             Self::Plan => "plan_with_whole_values",
-            Self::Scan => "scan_with_bounds",
-            Self::VectorSearch => "vector_search",
+            Self::Scan => "scan_table",
+            Self::VectorSearch => "vector_search_in_range",
             Self::WaitForCommit => "wait_for_commit",
             Self::AdmitWrite => "admit_write",
             Self::RuleCounts => "rule_counts",

@@ -37,9 +37,7 @@ impl Readers {
                 }
                 CacheKey::VectorSet(id) => &id.0,
                 CacheKey::VectorRouter(ids) => return ids.iter().any(|id| !parts.contains(&id.0)),
-                CacheKey::VectorIndex(id) | CacheKey::VectorSection(id, _) | CacheKey::VectorCodes(id) => {
-                    &id.0
-                }
+                CacheKey::VectorIndex(id) | CacheKey::VectorSection(id, _) => &id.0,
             })
         });
         self.indexes.graphs.retain(|index| parts.contains(&index.0));

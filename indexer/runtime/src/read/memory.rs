@@ -58,8 +58,6 @@ pub(super) enum CacheKey {
     VectorSet(VectorSetId),
     VectorIndex(VectorIndexId),
     VectorSection(VectorIndexId, Section),
-    /// The 8-bit codes that a GPU worker searches.
-    VectorCodes(VectorIndexId),
     /// The router over some indexes of one namespace.
     VectorRouter(Box<[VectorIndexId]>),
 }
@@ -89,9 +87,7 @@ impl CacheKey {
     /// The vector indexes that the value is derived from.
     pub(super) fn vector_indexes(&self) -> &[VectorIndexId] {
         match self {
-            Self::VectorIndex(id) | Self::VectorSection(id, _) | Self::VectorCodes(id) => {
-                std::slice::from_ref(id)
-            }
+            Self::VectorIndex(id) | Self::VectorSection(id, _) => std::slice::from_ref(id),
             Self::VectorRouter(ids) => ids,
             _ => &[],
         }
@@ -105,7 +101,7 @@ impl CacheKey {
             }
             Self::Pack(_) | Self::Chunk(..) | Self::LiveCodes(..) => CacheKind::Chunks,
             Self::VectorSet(_) => CacheKind::VectorSets,
-            Self::VectorIndex(_) | Self::VectorSection(..) | Self::VectorCodes(_) | Self::VectorRouter(_) => {
+            Self::VectorIndex(_) | Self::VectorSection(..) | Self::VectorRouter(_) => {
                 CacheKind::VectorIndexes
             }
         }

@@ -230,7 +230,7 @@ impl PackCache {
     }
 
     /// Reads the vectors of an index's rows, in order.
-    pub(super) fn index_vectors<'a>(
+    pub fn index_vectors<'a>(
         &'a self,
         manifest: &'a Manifest,
         namespace: &NamespaceManifest,

@@ -9,20 +9,18 @@ use super::namespace_routers::NamespaceRouters;
 use super::vector_graphs::GraphCache;
 use super::vector_routers::RouterCache;
 use super::vector_sections::SectionBudget;
-use super::{MemoryUsage, PackCache, PartReader, ReadError, ReadSize};
+use super::{MemoryUsage, PartReader, ReadError, ReadSize};
 use crate::keys;
 use crate::usage;
 use bytes::Bytes;
-use futures::TryStreamExt;
 use parking_lot::RwLock;
 use siltstone_core::bitmap::Block;
-use siltstone_core::{ChunkId, NamespaceId, VectorIndexId};
+use siltstone_core::{NamespaceId, VectorIndexId};
 use siltstone_format::addresses::{AddressRuns, decode_addresses};
-use siltstone_format::manifest::{DeletedRows, Manifest, NamespaceManifest, VectorIndexRecord};
+use siltstone_format::manifest::{DeletedRows, Manifest, VectorIndexRecord};
 use siltstone_store::ObjectKey;
 use siltstone_vector::clustered::{ClusteredIndex, SharedRouter};
-use siltstone_vector::{ByteRange, CodeSet, IndexPrefix, Metric, VectorError, VectorSpace};
-use std::ops::RangeInclusive;
+use siltstone_vector::{ByteRange, IndexPrefix, VectorError};
 use std::sync::Arc;
 use tokio::sync::watch;
 
@@ -61,13 +59,6 @@ impl OpenedIndex {
         let versions = [deleted.version(), own.version()];
         *self.visible.write() = Some(VisibleRows { versions, words: Arc::clone(&words) });
         words
-    }
-
-    /// Returns the offsets of a chunk's indexed rows that are within a time range. Returns `None` if the
-    /// index lacks the chunk, or its times cannot decide.
-    pub fn offsets_within(&self, chunk: ChunkId, range_ns: &RangeInclusive<i64>) -> Option<Block> {
-        let times = self.index.times()?;
-        self.addresses.offsets(chunk, &|word| times.word_within(word, range_ns))
     }
 
     /// Wraps an error in the index's data.
@@ -143,45 +134,19 @@ impl VectorIndexCache {
     }
 
     /// Returns the router over the clustered indexes of a search, and may build one in the background. A
-    /// search with a bitmap builds none for its namespace, because each filter would select other indexes.
+    /// search with a bitmap or time range builds none for its namespace, because each would select other
+    /// indexes.
     pub fn shared_router(
         &self,
         indexes: &[&Arc<OpenedIndex>],
-        has_bitmap: bool,
+        is_partial: bool,
     ) -> Option<Arc<SharedRouter>> {
         let namespace = indexes.first()?.index.space().namespace();
         // A search in one namespace never depends on the data of others (NS-1).
         if indexes.iter().all(|opened| opened.index.space().namespace() == namespace) {
-            return self.namespace_routers.get(&self.memory, indexes, !has_bitmap);
+            return self.namespace_routers.get(&self.memory, indexes, !is_partial);
         }
         self.routers.get(indexes)
-    }
-
-    /// Returns the 8-bit codes of an index's rows, which are computed from the packs.
-    pub async fn codes(
-        &self,
-        packs: &PackCache,
-        manifest: &Manifest,
-        namespace: &NamespaceManifest,
-        record: &VectorIndexRecord,
-    ) -> Result<Arc<CodeSet>, ReadError> {
-        let read = async {
-            let invalid =
-                |source| ReadError::VectorIndex { index: record.id, key: "its packs".to_owned(), source };
-            let space =
-                VectorSpace::new(namespace.id, &record.field, record.dimension.into(), Metric::Cosine)
-                    .map_err(invalid)?;
-            let mut codes = CodeSet::new(space, record.vectors as usize);
-            let mut parts = std::pin::pin!(packs.index_vectors(manifest, namespace, record));
-            while let Some(part) = parts.try_next().await? {
-                codes = usage::spawn_blocking(move || codes.extend(part.values()).map(|()| codes))
-                    .await?
-                    .map_err(invalid)?;
-            }
-            let bytes = codes.memory_bytes();
-            Ok((codes, bytes))
-        };
-        self.memory.get_or_read(CacheKey::VectorCodes(record.id), read).await
     }
 
     /// Evicts replaced indexes. Running queries retain their references.

@@ -20,7 +20,7 @@ use tokio::runtime::Handle;
 use tokio::sync::Semaphore;
 
 /// Headers and the shared router need about 1/N of the stored bytes of indexes, and lists about 1/M.
-const HEADS_SHARE: u64 = 11;
+const HEADS_SHARE: u64 = 9;
 const LISTS_SHARE: u64 = 4;
 
 /// Vector indexes leave 1/N of the cache to other data.

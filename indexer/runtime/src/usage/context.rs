@@ -244,6 +244,11 @@ impl WorkContext {
         self.check()
     }
 
+    /// Counts time that workers of the GPU pool spent on this work.
+    pub fn add_gpu_time(&self, busy: Duration) {
+        self.add(Resource::GpuNs, u64::try_from(busy.as_nanos()).unwrap_or(u64::MAX));
+    }
+
     /// Checks that a query may hold `bytes` in total.
     pub fn check_memory(&self, bytes: u64) -> Result<(), LimitError> {
         let Some(work) = self.query() else { return Ok(()) };

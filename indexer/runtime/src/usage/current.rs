@@ -18,9 +18,15 @@ thread_local! {
     static CURRENT: RefCell<(WorkContext, Duration)> = RefCell::default();
 }
 
+/// Returns the CPU time that the calling thread has used.
+#[must_use]
+pub fn thread_cpu_time() -> Duration {
+    ThreadTime::try_now().map_or(Duration::ZERO, |time| time.as_duration())
+}
+
 /// Makes a context current and returns the previous one.
 fn switch_to(context: WorkContext) -> WorkContext {
-    let now = ThreadTime::try_now().map_or(Duration::ZERO, |time| time.as_duration());
+    let now = thread_cpu_time();
     let (before, since) = CURRENT.replace((context, now));
     before.add(Resource::CpuNs, u64::try_from(now.saturating_sub(since).as_nanos()).unwrap_or(u64::MAX));
     before

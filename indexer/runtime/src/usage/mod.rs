@@ -18,7 +18,9 @@ mod store;
 
 pub use context::WorkContext;
 pub use cost::{Resource, WorkCost, WorkKind};
-pub use current::{attribute_to_index, charge, check, leave_worker, shared_step, spawn, spawn_blocking};
+pub use current::{
+    attribute_to_index, charge, check, leave_worker, shared_step, spawn, spawn_blocking, thread_cpu_time,
+};
 pub use ledger::{NamespaceUsage, Shares, UsageReport};
 pub use limits::{LimitError, QueryLimits};
 pub use parallel::{join, on_threads};
@@ -114,15 +116,6 @@ impl UsageTracker {
         self.0.ledger.lock().report(self.0.config.pool, Instant::now())
     }
 
-    /// Counts time that a worker of the GPU pool spent on a query of this process.
-    pub fn book_gpu(&self, namespace: &str, busy_ns: u64) {
-        self.book(
-            WorkKind::Query,
-            &[(namespace.to_owned(), 1)].into(),
-            WorkCost::of(Resource::GpuNs, busy_ns),
-        );
-    }
-
     pub fn pool(&self) -> &'static str {
         self.0.config.pool
     }
@@ -135,12 +128,6 @@ impl UsageTracker {
     /// Takes the CPU time that was attributed to named indexes since the last call, by namespace and index.
     pub(crate) fn take_index_cpu(&self) -> std::collections::BTreeMap<(String, String), u64> {
         std::mem::take(&mut self.0.ledger.lock().index_cpu_ns)
-    }
-
-    /// The number of running and queued queries.
-    pub fn queries_in_flight(&self) -> usize {
-        let (running, waiting) = self.load();
-        running + waiting
     }
 
     /// Returns the number of running queries and the number waiting in either queue.

@@ -1,45 +1,54 @@
-//! The thread that owns a worker's backend. Searches of the same index that arrive while it is busy share the
-//! next pass. A search is never delayed to fill a batch.
+//! The thread that owns a worker's table. Searches that arrive while it is busy share the next pass, whatever
+//! their namespaces. A search is never delayed to fill a batch.
 
-use super::message::ScanResponse;
-use siltstone_core::VectorIndexId;
-use siltstone_vector::gpu::{Backend, BackendKind, GpuError};
-use siltstone_vector::{CodeSet, Shortlist};
-use std::collections::BTreeMap;
+use super::message::PassTimes;
+use siltstone_vector::gpu::{BackendKind, GpuError, Shortlist, TableSearch, VectorTable};
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, mpsc};
 use std::time::Instant;
 use tokio::sync::{oneshot, watch};
 
-const ENDED: GpuError = GpuError::Batch("the backend's thread has ended");
+const ENDED: GpuError = GpuError::Table("its thread has ended");
 
 /// A handle to the thread, which exits when the last clone is dropped.
 #[derive(Clone)]
 pub struct GpuBatcher {
     jobs: mpsc::Sender<Job>,
     fatal: watch::Receiver<Option<GpuError>>,
+    pub(super) counters: Arc<PassCounters>,
 }
 
-struct Job {
-    index: VectorIndexId,
-    codes: Arc<CodeSet>,
-    /// `None` only loads the index into the backend.
-    search: Option<(Shortlist, oneshot::Sender<Result<ScanResponse, GpuError>>)>,
+#[derive(Default)]
+pub(super) struct PassCounters {
+    pub(super) passes: AtomicU64,
+    pub(super) busy_ns: AtomicU64,
+}
+
+type Reply<T> = oneshot::Sender<Result<T, GpuError>>;
+type TableChange = Box<dyn FnOnce(&mut VectorTable) -> Result<(), GpuError> + Send>;
+
+enum Job {
+    Search(QueuedSearch),
+    Change(TableChange, Reply<()>),
+}
+
+struct QueuedSearch {
+    search: Arc<TableSearch>,
+    queued_at: Instant,
+    reply: Reply<(Shortlist, PassTimes)>,
 }
 
 impl GpuBatcher {
-    pub async fn start(kind: BackendKind) -> Result<Self, GpuError> {
-        Self::start_with(move || kind.open()).await
-    }
-
-    async fn start_with(
-        open: impl FnOnce() -> Result<Box<dyn Backend>, GpuError> + Send + 'static,
-    ) -> Result<Self, GpuError> {
-        let ((jobs, queue), (report, opened), (fail, fatal)) =
-            (mpsc::channel(), oneshot::channel(), watch::channel(None));
-        std::thread::spawn(move || match open() {
-            Ok(mut backend) => {
-                drop(report.send(Ok(Self { jobs, fatal })));
-                fail.send_replace(serve(backend.as_mut(), &queue).err());
+    /// Opens an empty table. The CPU backend keeps up to `host_bytes_max` in it.
+    pub async fn start(kind: BackendKind, host_bytes_max: u64) -> Result<Self, GpuError> {
+        let (jobs, queue) = mpsc::channel();
+        let (report, opened) = oneshot::channel();
+        let (fail, fatal) = watch::channel(None);
+        std::thread::spawn(move || match VectorTable::open(kind, host_bytes_max) {
+            Ok(mut table) => {
+                let counters = Arc::<PassCounters>::default();
+                drop(report.send(Ok(Self { jobs, fatal, counters: counters.clone() })));
+                fail.send_replace(serve(&mut table, &queue, &counters).err());
             }
             Err(error) => drop(report.send(Err(error))),
         });
@@ -51,77 +60,122 @@ impl GpuBatcher {
         self.fatal.wait_for(Option::is_some).await.ok().and_then(|error| error.clone()).unwrap_or(ENDED)
     }
 
-    pub(super) fn load(&self, index: VectorIndexId, codes: Arc<CodeSet>) {
-        // If the thread has exited, searches report the error.
-        let _ = self.jobs.send(Job { index, codes, search: None });
+    /// Changes the table between two passes.
+    pub(super) async fn change(
+        &self,
+        change: impl FnOnce(&mut VectorTable) -> Result<(), GpuError> + Send + 'static,
+    ) -> Result<(), GpuError> {
+        self.send(|reply| Job::Change(Box::new(change), reply)).await
     }
 
-    pub(super) async fn search(
-        &self,
-        index: VectorIndexId,
-        codes: Arc<CodeSet>,
-        query: Shortlist,
-    ) -> Result<ScanResponse, GpuError> {
+    pub(super) async fn search(&self, search: Arc<TableSearch>) -> Result<(Shortlist, PassTimes), GpuError> {
+        self.send(|reply| Job::Search(QueuedSearch { search, queued_at: Instant::now(), reply })).await
+    }
+
+    async fn send<T>(&self, job: impl FnOnce(Reply<T>) -> Job) -> Result<T, GpuError> {
         let (reply, receiver) = oneshot::channel();
-        self.jobs.send(Job { index, codes, search: Some((query, reply)) }).map_err(|_| ENDED)?;
+        self.jobs.send(job(reply)).map_err(|_| ENDED)?;
         receiver.await.unwrap_or(Err(ENDED))
     }
 }
 
-fn serve(backend: &mut dyn Backend, queue: &mpsc::Receiver<Job>) -> Result<(), GpuError> {
-    while let Ok(first) = queue.recv() {
-        let mut batches: BTreeMap<VectorIndexId, Vec<Job>> = BTreeMap::new();
-        for job in std::iter::once(first).chain(queue.try_iter()) {
-            batches.entry(job.index).or_default().push(job);
+/// Returns only fatal errors. Callers may give up at any time, so replies can fail.
+fn serve(
+    table: &mut VectorTable,
+    queue: &mpsc::Receiver<Job>,
+    counters: &PassCounters,
+) -> Result<(), GpuError> {
+    let unless_fatal = |error: Option<GpuError>| error.filter(GpuError::is_fatal).map_or(Ok(()), Err);
+    let mut waiting = Vec::new();
+    loop {
+        let first = match waiting.is_empty().then(|| queue.recv()).transpose() {
+            Ok(first) => first,
+            Err(mpsc::RecvError) => return Ok(()),
+        };
+        // Collected first, so that the loaders' next changes wait for a pass.
+        for job in Vec::from_iter(first.into_iter().chain(queue.try_iter())) {
+            match job {
+                Job::Search(search) => waiting.push(search),
+                Job::Change(change, reply) => {
+                    let outcome = change(table);
+                    let _ = reply.send(outcome.clone());
+                    unless_fatal(outcome.err())?;
+                }
+            }
         }
-        batches.into_values().try_for_each(|jobs| search(backend, jobs))?;
+        waiting.retain(|queued| !queued.reply.is_closed());
+        let mut joins = table.pass_admission();
+        let batch = Vec::from_iter(waiting.extract_if(.., |queued| joins(&queued.search)));
+        if !batch.is_empty() {
+            unless_fatal(run_pass(table, batch, counters).err())?;
+        }
     }
-    Ok(())
 }
 
-/// Replies to each search, and returns only fatal errors.
-fn search(backend: &mut dyn Backend, jobs: Vec<Job>) -> Result<(), GpuError> {
-    let Some((index, codes)) = jobs.first().map(|job| (job.index, job.codes.clone())) else { return Ok(()) };
-    let (mut queries, replies): (Vec<_>, Vec<_>) =
-        jobs.into_iter().filter_map(|job| job.search).filter(|(_, reply)| !reply.is_closed()).unzip();
+fn run_pass(
+    table: &mut VectorTable,
+    batch: Vec<QueuedSearch>,
+    counters: &PassCounters,
+) -> Result<(), GpuError> {
     let begun = Instant::now();
-    let outcome = backend.search(index.0, codes.table(), &mut queries);
-    let busy = begun.elapsed() / queries.len().max(1) as u32;
-    for (query, reply) in queries.into_iter().zip(replies) {
-        // The caller may have given up meanwhile.
-        let _ = reply.send(outcome.clone().map(|()| ScanResponse { rows: query.finish(), busy }));
+    let outcome = table.search(&Vec::from_iter(batch.iter().map(|queued| &*queued.search)));
+    let pass = begun.elapsed();
+    counters.passes.fetch_add(1, Relaxed);
+    counters.busy_ns.fetch_add(pass.as_nanos() as u64, Relaxed);
+    let shortlists = match outcome {
+        Ok(shortlists) => shortlists,
+        Err(error) => {
+            batch.into_iter().for_each(|queued| drop(queued.reply.send(Err(error.clone()))));
+            return Err(error);
+        }
+    };
+    // A search in one namespace does not pay for the rows that others read.
+    let weight = |queued: &QueuedSearch| queued.search.parts.len().max(1) as f64;
+    let weights: f64 = batch.iter().map(weight).sum();
+    for (queued, shortlist) in batch.into_iter().zip(shortlists) {
+        let busy = pass.mul_f64(weight(&queued) / weights);
+        let _ =
+            queued.reply.send(Ok((shortlist, PassTimes { queued: begun - queued.queued_at, pass, busy })));
     }
-    outcome.err().filter(GpuError::is_fatal).map_or(Ok(()), Err)
+    Ok(())
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use siltstone_core::NamespaceId;
-    use siltstone_vector::{CodeTable, Metric, VectorSpace};
-
-    /// Fails with each of these errors in turn.
-    struct Failing(std::array::IntoIter<GpuError, 3>);
-
-    impl Backend for Failing {
-        fn search(&mut self, _: u64, _: CodeTable<'_>, _: &mut [Shortlist]) -> Result<(), GpuError> {
-            self.0.next().map_or(Ok(()), Err)
-        }
-    }
+    use siltstone_core::CommitIndex;
+    use siltstone_vector::gpu::TableQuery;
 
     #[tokio::test]
     async fn only_device_faults_disable_the_backend() {
         let [invalid_value, illegal_address] =
             [1, 700].map(|code| GpuError::Call { function: "cuMemcpyDtoH_v2", code });
-        let errors = [GpuError::OutOfMemory, invalid_value, illegal_address.clone()];
-        let backend = Failing(errors.clone().into_iter());
-        let batcher = GpuBatcher::start_with(move || Ok(Box::new(backend))).await.unwrap();
-        let codes =
-            Arc::new(CodeSet::new(VectorSpace::new(NamespaceId(1), "text", 2, Metric::Cosine).unwrap(), 0));
-        for expected in errors.into_iter().chain([ENDED]) {
-            let query = Shortlist::new(codes.space(), &[1.0, 0.0], 1, None, None).unwrap();
-            assert_eq!(batcher.search(VectorIndexId(1), codes.clone(), query).await.err(), Some(expected));
+        let batcher = GpuBatcher::start(BackendKind::Cpu, 0).await.unwrap();
+        for error in [GpuError::OutOfMemory, invalid_value, illegal_address.clone()] {
+            let returned = error.clone();
+            assert_eq!(batcher.change(|_| Err(returned)).await, Err(error));
         }
+        assert_eq!(batcher.change(|_| Ok(())).await, Err(ENDED));
         assert_eq!(batcher.failure().await, illegal_address);
+    }
+
+    #[tokio::test]
+    async fn waiting_searches_share_one_pass_for_each_dimension() {
+        let batcher = GpuBatcher::start(BackendKind::Cpu, 0).await.unwrap();
+        let (release, released) = mpsc::channel();
+        let blocking = batcher.change(move |_| released.recv().map_err(|_| ENDED));
+        let searches = [2, 3, 2, 3, 2].map(|dimension| {
+            batcher.search(Arc::new(TableSearch {
+                query: TableQuery::new(&vec![1.0; dimension]).unwrap(),
+                limit: 1,
+                within: None,
+                times: 0..=0,
+                version: CommitIndex(0),
+                parts: Vec::new(),
+            }))
+        });
+        let (.., found, _) =
+            futures::join!(blocking, futures::future::try_join_all(searches), async { release.send(()) });
+        assert_eq!((found.unwrap().len(), batcher.counters.passes.load(Relaxed)), (5, 2));
     }
 }

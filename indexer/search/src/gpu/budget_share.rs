@@ -4,6 +4,7 @@
 use parking_lot::Mutex;
 use siltstone_core::{Clock, CommitIndex};
 use siltstone_cost::budget::{Account, BUDGET_KEY, Budget, Hold, Wallet};
+use siltstone_format::manifest::Manifest;
 use siltstone_metadata_client::{MetadataClient, MetadataClientExt};
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,10 +22,11 @@ impl GpuBudgetShare {
         Self { metadata, clock, known: Mutex::default(), wallet: Mutex::default() }
     }
 
-    pub(super) fn budget(&self) -> Option<(Arc<Budget>, CommitIndex)> {
-        let setting = self.metadata.manifest().settings.get(BUDGET_KEY)?.clone();
+    /// Returns the budget of a manifest, or a newer one.
+    pub(super) fn budget(&self, manifest: &Manifest) -> Option<(Arc<Budget>, CommitIndex)> {
+        let setting = manifest.settings.get(BUDGET_KEY)?;
         let mut known = self.known.lock();
-        if known.0 != setting.changed_at {
+        if known.0 < setting.changed_at {
             let budget = Budget::decode(&setting.value)
                 .inspect_err(|error| tracing::warn!(%error, "invalid GPU budget; the GPU pool is not used"));
             *known = (setting.changed_at, budget.ok().map(Arc::new));
@@ -33,9 +35,13 @@ impl GpuBudgetShare {
     }
 
     /// Reserves worker time, or returns the reason why none is available.
-    pub(super) fn hold(&self, budget: &Budget, time: Duration) -> Result<Hold, String> {
+    pub(super) fn hold(&self, time: Duration) -> Result<Hold, String> {
+        // The wallet closes the blocks that a budget lacks, so it must not see that of an older view.
+        let mut wallet = self.wallet.lock();
+        let (budget, _) = self.budget(&self.metadata.manifest()).unwrap_or_default();
         let now_ms = self.clock.now_ms();
-        let hold = self.wallet.lock().hold(budget, time, now_ms);
+        let hold = wallet.hold(&budget, time, now_ms);
+        drop(wallet);
         let waits = || "this indexer is waiting for a block of the GPU budget".to_owned();
         hold.ok_or_else(|| budget.shortage(Account::Queries, time, now_ms).unwrap_or_else(waits))
     }
@@ -46,7 +52,7 @@ impl GpuBudgetShare {
 
     /// Returns and acquires budget blocks as needed. Returns false if the exchange must be retried.
     pub(super) async fn exchange(&self, expects_queries: bool) -> bool {
-        let Some((budget, changed_at)) = self.budget() else { return true };
+        let Some((budget, changed_at)) = self.budget(&self.metadata.manifest()) else { return true };
         let Some(exchange) = self.wallet.lock().plan(&budget, expects_queries, self.clock.now_ms()) else {
             return true;
         };

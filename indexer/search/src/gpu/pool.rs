@@ -1,18 +1,18 @@
-//! The client of the GPU pool: admission of expensive searches, calls to workers, and charging.
+//! The client of the GPU pool: which searches it gets, and whether it can take them now.
 
+use super::GpuPermit;
 use super::budget_share::GpuBudgetShare;
-use super::message::{ScanRequest, ScanResponse, VectorScan};
-use futures::future::join_all;
-use siltstone_cost::budget::{Hold, Policy};
+use super::costs::{Choice, MeasuredCosts, SearchClass};
+use parking_lot::Mutex;
+use siltstone_cost::budget::{Budget, Money};
+use siltstone_format::manifest::Manifest;
 use siltstone_metrics::MetricFamilies;
 use siltstone_runtime::Runtime;
-use siltstone_runtime::cluster::{Cluster, PeerError, PeerMethod, decode, encode};
+use siltstone_runtime::cluster::Cluster;
 use siltstone_runtime::roles::Role;
-use siltstone_runtime::usage::{UsageTracker, WorkContext};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
-use std::time::Duration;
-use tokio::runtime::Handle;
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering::Relaxed};
+use std::time::{Duration, Instant};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
@@ -20,70 +20,117 @@ use tokio::time::{sleep, timeout};
 const EXCHANGE_PAUSE: Duration = Duration::from_millis(200);
 /// The first block is acquired this long before a peak period.
 const AHEAD_MS: i64 = 10_000;
-/// A worker that takes longer is still loading or is overloaded.
-const SCAN_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long a stopping process tries to return its blocks.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// A search is charged at most a fixed time, and that in which the slowest supported GPU reads its codes.
+const PASS_TIME: Duration = Duration::from_millis(1);
+const ELEMENTS_PER_NS: u64 = 200;
 
 /// A handle to the GPU pool. Cheap to clone. The default value means that there is no pool.
 #[derive(Clone, Default)]
 pub struct GpuPool(Option<Arc<Pool>>);
 
-struct Pool {
-    cluster: Cluster,
-    funds: GpuBudgetShare,
-    usage: UsageTracker,
-    runtime: Handle,
-    cores: usize,
+pub(super) struct Pool {
+    pub(super) cluster: Cluster,
+    pub(super) funds: GpuBudgetShare,
+    pub(super) costs: Mutex<MeasuredCosts>,
+    /// Those that have a permit.
+    pub(super) searches: AtomicUsize,
+    pub(super) charged_ns: AtomicU64,
     is_closed: AtomicBool,
     hard_on_gpu: AtomicU64,
     hard_on_cpu: AtomicU64,
-    charged_ns: AtomicU64,
-}
-
-/// A permit for one search on the pool. The time used is charged when it is dropped.
-pub(crate) struct GpuPermit<'a> {
-    pool: &'a Pool,
-    hold: Option<Hold>,
-    used: Duration,
-    namespaces: u64,
 }
 
 impl GpuPool {
     pub fn start(runtime: &Runtime, tasks: &mut JoinSet<()>) -> Self {
-        let (is_closed, hard_on_gpu, hard_on_cpu, charged_ns) = Default::default();
         let pool = Arc::new(Pool {
             cluster: runtime.cluster.clone(),
             funds: GpuBudgetShare::new(runtime.metadata.clone(), runtime.clock.clone()),
-            usage: runtime.usage.clone(),
-            runtime: Handle::current(),
-            cores: std::thread::available_parallelism().map_or(1, usize::from),
-            is_closed,
-            hard_on_gpu,
-            hard_on_cpu,
-            charged_ns,
+            costs: Mutex::default(),
+            searches: 0.into(),
+            charged_ns: 0.into(),
+            is_closed: false.into(),
+            hard_on_gpu: 0.into(),
+            hard_on_cpu: 0.into(),
         });
         tasks.spawn(pool.clone().keep_funded());
         Self(Some(pool))
     }
 
-    /// Returns the pool's schedule, price and caps, or `None` if there is no pool.
-    #[must_use]
-    pub fn policy(&self) -> Option<Policy> {
-        self.0.as_ref()?.policy()
+    /// Returns the budget if a pool is configured.
+    pub(crate) fn budget(&self, manifest: &Manifest) -> Option<Arc<Budget>> {
+        let (budget, _) = self.0.as_ref()?.funds.budget(manifest)?;
+        budget.policy.is_some().then_some(budget)
     }
 
-    /// The number of running and queued queries of this process per core.
-    pub(crate) fn queries_per_core(&self) -> f64 {
-        self.0.as_ref().map_or(0.0, |pool| pool.usage.queries_in_flight() as f64 / pool.cores as f64)
+    /// Chooses where a search runs. `model` is its predicted CPU time, if there is one.
+    pub(crate) fn choose(&self, budget: &Budget, class: SearchClass, model: Option<Duration>) -> Choice {
+        let Some((pool, policy)) = self.0.as_ref().zip(budget.policy.as_ref()) else { return Choice::Easy };
+        let threshold = Duration::from_millis(policy.hard_query_ms.into());
+        pool.costs.lock().choose(class, model, threshold, Instant::now())
     }
 
-    /// Admits a search of some namespaces that is charged at most `time_max` of worker time, or returns the
-    /// reason why it must run on the CPU.
-    pub(crate) fn admit(&self, time_max: Duration, namespaces: u64) -> Result<GpuPermit<'_>, String> {
-        let pool = self.0.as_deref().ok_or("there is no GPU pool")?;
-        let hold = pool.hold(time_max).inspect_err(|_| pool.count(false, namespaces))?;
-        Ok(GpuPermit { pool, hold: Some(hold), used: Duration::ZERO, namespaces })
+    /// Returns the expected CPU time of a search of this many elements, and a sentence on where it runs.
+    pub(crate) fn explain(
+        &self,
+        budget: &Budget,
+        class: SearchClass,
+        model: Duration,
+        elements: u64,
+    ) -> Option<(Duration, String)> {
+        let policy = budget.policy.as_ref()?;
+        let (cpu, prefers_pool) = self.0.as_ref()?.costs.lock().expected(class, model);
+        let verdict = if cpu < Duration::from_millis(policy.hard_query_ms.into()) {
+            format!("not hard: the threshold for the GPU pool is {} ms", policy.hard_query_ms)
+        } else if prefers_pool || policy.hard_query_ms == 0 {
+            let charge = Money::for_time(charged_time_max(elements), policy.price_per_hour);
+            format!("hard: at peak hours they run on the GPU pool, for {charge} at most")
+        } else {
+            "hard, but measured to cost more on the GPU pool".to_owned()
+        };
+        Some((cpu, verdict))
+    }
+
+    /// Admits a search of indexes with this many elements, which would take `cpu` here, or returns the reason
+    /// why it must run on the CPU.
+    pub(crate) fn admit(
+        &self,
+        budget: &Budget,
+        class: SearchClass,
+        cpu: Duration,
+        elements: u64,
+    ) -> Result<GpuPermit, String> {
+        let (pool, policy) = self.0.as_ref().zip(budget.policy.as_ref()).ok_or("there is no GPU pool")?;
+        let now_ms = pool.funds.clock.now_ms();
+        let peak = policy.schedule.peak_ms(now_ms);
+        if now_ms < peak.start {
+            return Err(format!("the GPU pool is off until {}", policy.schedule.format(peak.start)));
+        }
+        let workers = pool.cluster.members(Role::Gpu);
+        if workers.is_empty() {
+            let reason = budget.uptime_shortage(now_ms);
+            return Err(reason.unwrap_or_else(|| "no worker of the GPU pool is up".to_owned()));
+        }
+        let hold = pool.funds.hold(charged_time_max(elements))?;
+        Ok(GpuPermit::new(pool.clone(), class, workers, hold, cpu))
+    }
+
+    /// Records the CPU time of a search that did or did not call workers.
+    pub(crate) fn record(&self, class: SearchClass, has_called: bool, cpu: Duration) {
+        match &self.0 {
+            Some(pool) if has_called => pool.costs.lock().record_on_pool(class, cpu, Instant::now()),
+            Some(pool) => pool.costs.lock().record_on_cpu(class, cpu, Instant::now()),
+            None => {}
+        }
+    }
+
+    /// Counts a hard search of some namespaces.
+    pub(crate) fn count(&self, is_on_gpu: bool, namespaces: u64) {
+        if let Some(pool) = &self.0 {
+            if is_on_gpu { &pool.hard_on_gpu } else { &pool.hard_on_cpu }.fetch_add(namespaces, Relaxed);
+        }
     }
 
     /// Returns all blocks, so that a restart does not consume budget.
@@ -118,100 +165,20 @@ impl GpuPool {
     }
 }
 
+fn charged_time_max(elements: u64) -> Duration {
+    PASS_TIME + Duration::from_nanos(elements / ELEMENTS_PER_NS)
+}
+
 impl Pool {
-    fn policy(&self) -> Option<Policy> {
-        self.funds.budget()?.0.policy.clone()
-    }
-
-    fn has_workers(&self) -> bool {
-        !self.cluster.members(Role::Gpu).is_empty()
-    }
-
-    fn count(&self, is_on_gpu: bool, namespaces: u64) {
-        let counter = if is_on_gpu { &self.hard_on_gpu } else { &self.hard_on_cpu };
-        counter.fetch_add(namespaces, Relaxed);
-    }
-
     async fn keep_funded(self: Arc<Self>) {
         while !self.is_closed.load(Relaxed) {
             let now_ms = self.funds.clock.now_ms();
-            let is_peak = |policy: Policy| policy.schedule.peak_ms(now_ms).start <= now_ms + AHEAD_MS;
-            self.funds.exchange(self.has_workers() && self.policy().is_some_and(is_peak)).await;
+            let budget = self.funds.budget(&self.funds.metadata.manifest());
+            let policy = budget.as_ref().and_then(|(budget, _)| budget.policy.as_ref());
+            let is_peak =
+                policy.is_some_and(|policy| policy.schedule.peak_ms(now_ms).start <= now_ms + AHEAD_MS);
+            self.funds.exchange(is_peak && !self.cluster.members(Role::Gpu).is_empty()).await;
             sleep(EXCHANGE_PAUSE).await;
-        }
-    }
-
-    fn hold(&self, time: Duration) -> Result<Hold, String> {
-        let (budget, _) = self.funds.budget().unwrap_or_default();
-        let schedule = &budget.policy.as_ref().ok_or("the GPU pool was turned off")?.schedule;
-        let now_ms = self.funds.clock.now_ms();
-        let peak = schedule.peak_ms(now_ms);
-        if now_ms < peak.start {
-            return Err(format!("the GPU pool is off until {}", schedule.format(peak.start)));
-        }
-        if !self.has_workers() {
-            return Err(budget
-                .uptime_shortage(now_ms)
-                .unwrap_or_else(|| "no worker of the GPU pool is up".to_owned()));
-        }
-        self.funds.hold(&budget, time)
-    }
-
-    /// Each index is placed on one worker, so that the workers' memory adds up and searches of an index can
-    /// be batched.
-    async fn scan(&self, scan: VectorScan, work: &WorkContext) -> Result<ScanResponse, PeerError> {
-        let gone = || PeerError::NotSent {
-            address: "the pool".to_owned(),
-            reason: "its last worker has left".to_owned(),
-        };
-        let worker = self.cluster.ranked(Role::Gpu, scan.index.0).into_iter().next().ok_or_else(gone)?;
-        let request = encode(&ScanRequest { version: self.funds.metadata.manifest().version, scan })?;
-        let no_response =
-            |reason: String| Err(PeerError::NoResponse { address: worker.address.to_string(), reason });
-        // Reserve half of the query's remaining time for the CPU fallback.
-        let timeout = work.time_left().map_or(SCAN_TIMEOUT, |left| SCAN_TIMEOUT.min(left / 2));
-        tokio::select! {
-            result = self.cluster.call(&worker, PeerMethod::Scan, request) => decode(&result?),
-            reason = work.cancelled() => no_response(reason.to_string()),
-            () = sleep(timeout) => no_response(format!("timed out after {timeout:.1?}")),
-        }
-    }
-}
-
-impl GpuPermit<'_> {
-    /// Sends all scans, each with its namespace, and blocks. Returns, for each, the rows to score or the
-    /// reason to fall back to the CPU.
-    pub(crate) fn search(
-        mut self,
-        scans: Vec<(&str, VectorScan)>,
-    ) -> Vec<Result<Vec<(u32, f32)>, PeerError>> {
-        let (names, scans): (Vec<_>, Vec<_>) = scans.into_iter().unzip();
-        let (pool, work) = (self.pool, WorkContext::current());
-        let results = pool.runtime.block_on(join_all(scans.into_iter().map(|scan| pool.scan(scan, &work))));
-        let busy =
-            results.iter().flatten().map(|result| result.busy).fold(Duration::ZERO, Duration::saturating_add);
-        // A worker that did not respond may still have done the work.
-        self.used = if results.iter().any(|result| matches!(result, Err(PeerError::NoResponse { .. }))) {
-            Duration::MAX
-        } else {
-            busy
-        };
-        for (name, result) in names.into_iter().zip(&results) {
-            result.iter().for_each(|result| {
-                pool.usage.book_gpu(name, u64::try_from(result.busy.as_nanos()).unwrap_or(u64::MAX))
-            });
-        }
-        pool.count(results.iter().any(Result::is_ok), self.namespaces);
-        results.into_iter().map(|result| Ok(result?.rows)).collect()
-    }
-}
-
-impl Drop for GpuPermit<'_> {
-    fn drop(&mut self) {
-        if let Some(hold) = self.hold.take() {
-            self.pool
-                .charged_ns
-                .fetch_add(self.pool.funds.charge(hold, self.used).as_nanos() as u64, Relaxed);
         }
     }
 }

@@ -8,7 +8,6 @@
 use super::LogQlError;
 use super::context::LogQlContext;
 use super::shard_filters::ShardQuery;
-use crate::gpu::GpuPool;
 use crate::plan::logql::labels::StreamInterner;
 use crate::plan::rank::ByTime;
 use crate::query::{self, EntryVectorQuery, Hit, QueryError, RowFilter, VectorSource};
@@ -177,7 +176,6 @@ impl LogQlContext {
     /// Returns the nearest of `shards`, nearest first.
     fn nearest(&self, example: &Hit, shards: &RowFilter, limit: usize) -> Result<Vec<Hit>, LogQlError> {
         let request = EntryVectorQuery::nearest(VectorSource::Row(example.address));
-        Ok(query::search_entry_vectors(self.view.namespaces(), shards, &request, limit, &GpuPool::default())?
-            .rows)
+        Ok(query::search_entry_vectors(self.view.namespaces(), shards, &request, limit)?.rows)
     }
 }

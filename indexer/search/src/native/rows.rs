@@ -10,6 +10,7 @@ use super::{QueryResponse, ResponseInfo, RowsRequest, SearchEngine, SearchError}
 use crate::plan::fields::set_attributes;
 use crate::query::{
     self, Collapse, EntryVectorRows, FoundRow, Hit, Order, QueryError, ResumePoint, SemanticRows,
+    StartedSearch,
 };
 use crate::view::View;
 use siltstone_core::ReadScope;
@@ -314,10 +315,21 @@ impl SearchEngine {
         }
         let Some(vectors) = validated.entry_vectors.clone() else { return Ok(None) };
         let pool = self.gpu_pool.clone();
-        let query =
-            move |views: &[_], filter: &_| query::search_entry_vectors(views, filter, &vectors, depth, &pool);
-        let (response, view) = self.query(validated, query, |_| false).await?;
-        let QueryResponse { found: EntryVectorRows { rows, mut degraded, used_gpu }, mut info } = response;
+        let start = move |views: &[_], filter: &_| {
+            query::start_entry_vector_search(views, filter, &vectors, depth, &pool)
+        };
+        let (QueryResponse { found, mut info }, view) = self.query(validated, start, |_| false).await?;
+        let (EntryVectorRows { rows, mut degraded, used_gpu }, view) = match found {
+            StartedSearch::Finished(rows) => (rows, view),
+            StartedSearch::Offloaded(search) => {
+                let scanned = search.wait().await?;
+                let finish = move || Ok((scanned.finish(&view.namespaces)?, view));
+                let (rows, view) = self.short.run(validated.is_short, finish).await?;
+                info.elapsed = validated.elapsed();
+                info.searched = view.searched();
+                (rows, view)
+            }
+        };
         degraded.append(&mut info.degraded);
         Ok(Some((
             rows,

@@ -38,6 +38,7 @@ pub use entry_vectors::{
     EntryVectorQuery, EntryVectorRows, VectorSearchMode, VectorSource, count_entry_vectors,
     explain_entry_vectors, search_entry_vectors, serve_vector_searches,
 };
+pub(crate) use entry_vectors::{StartedSearch, start_entry_vector_search};
 pub use explain::explain;
 pub use fields::{attribute_names, field_names};
 pub(crate) use fields::{has_field, hint_range, probe, suggest_replacement};

@@ -1,9 +1,9 @@
-//! Finds the pack and the time range of a sealed chunk. Most queries look up no chunk or a few, so a table of
-//! all chunks is built only after many lookups.
+//! Finds the pack of a sealed chunk, and the time range of a vector index. Most queries look up no chunk or a
+//! few, so a table of all chunks is built only after many lookups.
 
 use rustc_hash::FxHashMap;
-use siltstone_core::ChunkId;
-use siltstone_format::manifest::{NamespaceManifest, PackRecord};
+use siltstone_core::{ChunkId, VectorIndexId};
+use siltstone_format::manifest::{NamespaceManifest, PackRecord, VectorIndexRecord};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 
@@ -16,19 +16,25 @@ pub(super) struct ChunkPlaces {
     packs: OnceLock<Vec<(ChunkId, Arc<PackRecord>)>>,
     searched: AtomicUsize,
     table: OnceLock<FxHashMap<ChunkId, usize>>,
-    bounds: OnceLock<Vec<ChunkBounds>>,
+    index_bounds: OnceLock<FxHashMap<VectorIndexId, (i64, i64)>>,
 }
-
-/// A chunk with its first and last timestamp.
-pub(super) type ChunkBounds = (ChunkId, (i64, i64));
 
 /// `namespace` must be the same in every call.
 impl ChunkPlaces {
-    pub(super) fn bounds(&self, namespace: &NamespaceManifest) -> &[ChunkBounds] {
-        self.bounds.get_or_init(|| {
-            let chunks = namespace.sealed_chunks().filter(|(_, chunk)| chunk.rows > 0);
-            chunks.map(|(_, chunk)| (chunk.chunk, (chunk.timestamp_min_ns, chunk.timestamp_max_ns))).collect()
-        })
+    /// Returns the first and last timestamp of the chunks of a vector index.
+    pub(super) fn index_bounds(&self, namespace: &NamespaceManifest, index: VectorIndexId) -> (i64, i64) {
+        let of_all = || {
+            let chunks = namespace.sealed_chunks().map(|(_, chunk)| (chunk.chunk, chunk));
+            let chunks: FxHashMap<_, _> = chunks.filter(|(_, chunk)| chunk.rows > 0).collect();
+            let bounds_of = |record: &VectorIndexRecord| {
+                let own = record.chunks.iter().filter_map(|chunk| chunks.get(&chunk));
+                own.fold((i64::MAX, i64::MIN), |(first, last), chunk| {
+                    (chunk.timestamp_min_ns.min(first), chunk.timestamp_max_ns.max(last))
+                })
+            };
+            namespace.vector_indexes.values().map(|record| (record.id, bounds_of(record))).collect()
+        };
+        self.index_bounds.get_or_init(of_all).get(&index).copied().unwrap_or((i64::MIN, i64::MAX))
     }
 
     pub(super) fn pack_of(&self, namespace: &NamespaceManifest, chunk: ChunkId) -> Option<&PackRecord> {

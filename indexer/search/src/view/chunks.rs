@@ -97,12 +97,20 @@ impl SealedChunks {
         wait(&self.runtime, self.packs.chunk_timestamps(&self.manifest, at))
     }
 
-    /// Returns the offsets of a chunk's rows that are within a time range.
+    /// Returns the offsets of a chunk's rows that are within a time range, and perhaps some that have no row.
     pub(super) async fn offsets_within(&self, chunk: ChunkId, range: TimeRange) -> Result<Block, ReadError> {
         let at = self.place_of(chunk)?;
+        let packed = at.pack.chunks.get(chunk).ok_or(ReadError::NoChunk { chunk })?;
+        let bounds = (packed.timestamp_min_ns, packed.timestamp_max_ns);
+        if packed.rows == 0 || !range.overlaps(bounds) {
+            return Ok(Block::EMPTY);
+        }
+        if range.covers(bounds) {
+            return Ok(Block::FULL);
+        }
         let timestamps = self.packs.chunk_timestamps(&self.manifest, at).await?;
         // Without gaps, a row's number is its offset.
-        if at.pack.chunks.get(chunk).is_some_and(|packed| packed.rows == packed.end_offset) {
+        if packed.rows == packed.end_offset {
             let mut rows = Block::EMPTY;
             for (word, times) in rows.0.iter_mut().zip(timestamps.chunks(64)) {
                 *word =

@@ -27,8 +27,16 @@ impl FieldIndexes {
             }
             for (&id, record) in view.manifest().chunks.iter() {
                 let ChunkRecord { rows, next_offset, .. } = **record;
+                let bounds_ns = (record.timestamp_min_ns, record.timestamp_max_ns);
                 unindexed = unindexed.saturating_sub(rows.into());
-                list.live.push(LiveChunk { id, view: at, rows, next_offset, codes: OnceLock::new() });
+                list.live.push(LiveChunk {
+                    id,
+                    view: at,
+                    rows,
+                    bounds_ns,
+                    next_offset,
+                    codes: OnceLock::new(),
+                });
             }
             list.unindexed.push(unindexed);
         }
@@ -194,11 +202,9 @@ impl NamespaceView {
         chunks
     }
 
-    /// Returns every chunk with its first and last timestamp.
-    pub(crate) fn chunk_bounds(&self) -> impl Iterator<Item = (ChunkId, (i64, i64))> {
-        let sealed = self.chunks().places.bounds(self.manifest()).iter().copied();
-        let live = self.manifest().chunks.iter().filter(|(_, record)| record.rows > 0);
-        sealed.chain(live.map(|(chunk, record)| (*chunk, (record.timestamp_min_ns, record.timestamp_max_ns))))
+    /// Returns the first and last timestamp of one of the namespace's indexes, without opening it.
+    pub(crate) fn index_bounds(&self, index: &FieldIndex) -> (i64, i64) {
+        *index.bounds_ns.get_or_init(|| self.chunks().places.index_bounds(self.manifest(), index.id))
     }
 
     /// Returns the offsets of a sealed chunk's rows that are within a time range.
@@ -210,9 +216,11 @@ impl NamespaceView {
         self.chunks().offsets_within(chunk, range).await
     }
 
-    /// Returns the offsets of a live chunk's rows that are within a time range. Blocks if a slice at an end
-    /// of the range is not in memory.
-    pub(crate) fn live_offsets_within(&self, chunk: ChunkId, range: TimeRange) -> Result<Block, ReadError> {
+    /// The same for any chunk. Blocks if its timestamps are needed and not in memory.
+    pub(crate) fn offsets_within(&self, chunk: ChunkId, range: TimeRange) -> Result<Block, ReadError> {
+        if !self.is_live(chunk) {
+            return self.context.wait(self.sealed_offsets_within(chunk, range));
+        }
         let (mut offsets, mut partial) = (Block::EMPTY, Vec::new());
         for slice in self.manifest().chunks.get(&chunk).into_iter().flat_map(|record| record.slices.iter()) {
             let bounds = (slice.timestamp_min_ns, slice.timestamp_max_ns);

@@ -5,7 +5,7 @@
 
 use bytes::Bytes;
 use parking_lot::RwLock;
-use siltstone_core::{ChunkId, VectorIndexId};
+use siltstone_core::{ChunkId, NamespaceId, VectorIndexId};
 use siltstone_format::manifest::{NamespaceManifest, VectorIndexRecord};
 use siltstone_runtime::read::{LiveCodes, OpenedIndex};
 use siltstone_vector::clustered::IndexSummary;
@@ -32,12 +32,17 @@ pub(crate) struct LiveChunk {
     /// The position of its namespace.
     pub(crate) view: usize,
     pub(crate) rows: u16,
+    /// Its first and last timestamp.
+    pub(crate) bounds_ns: (i64, i64),
     pub(super) next_offset: u16,
     pub(super) codes: OnceLock<Weak<LiveCodes>>,
 }
 
 pub(crate) struct FieldIndex {
     pub(crate) id: VectorIndexId,
+    pub(crate) namespace: NamespaceId,
+    /// A copy, which saves a cache miss.
+    pub(crate) vectors: u32,
     /// The position of its namespace.
     pub(crate) view: usize,
     /// The stored rows of its namespace.
@@ -48,13 +53,24 @@ pub(crate) struct FieldIndex {
     pub(crate) sections: [OnceLock<Bytes>; 2],
     /// One bit for each row that is not deleted.
     pub(crate) visible: OnceLock<Arc<[u64]>>,
+    /// The first and last timestamp of its chunks.
+    pub(super) bounds_ns: OnceLock<(i64, i64)>,
 }
 
 impl FieldIndex {
     pub(crate) fn new(view: usize, namespace: &NamespaceManifest, record: &Arc<VectorIndexRecord>) -> Self {
-        let (opened, sections, visible) = Default::default();
-        let namespace_rows = namespace.totals.rows;
-        Self { id: record.id, view, namespace_rows, record: Arc::clone(record), opened, sections, visible }
+        Self {
+            id: record.id,
+            namespace: namespace.id,
+            vectors: record.vectors,
+            view,
+            namespace_rows: namespace.totals.rows,
+            record: Arc::clone(record),
+            opened: OnceLock::new(),
+            sections: Default::default(),
+            visible: OnceLock::new(),
+            bounds_ns: OnceLock::new(),
+        }
     }
 
     pub(crate) fn set_opened(&self, opened: Arc<OpenedIndex>) {

@@ -36,6 +36,8 @@ pub(super) struct SearchSize {
     /// The indexes and lists that have a matching row.
     pub(super) indexes: usize,
     pub(super) lists: usize,
+    /// The lists without the time range.
+    pub(super) lists_at_any_time: usize,
     /// Those of the lists that may contain outliers among other rows.
     pub(super) plain_lists: usize,
     /// The rows of those lists.
@@ -72,7 +74,9 @@ impl Effort {
         let overlap = (size.indexes as f64).powf(0.06);
         let exponent = if strictness < 1.0 { 0.9 - 0.2 * plain } else { 0.9 };
         let damping = (UNDAMPED_LISTS_MAX / lists).powf(0.17 * (1.0 - plain)).clamp(0.75, 1.0);
-        let factor = strictness.powf(exponent) * depth * overlap * damping;
+        // A time range moves the nearest rows away from the query, but not from the centres of their lists.
+        let thinning = (lists / size.lists_at_any_time as f64).powf(0.4);
+        let factor = strictness.powf(exponent) * depth * overlap * damping * thinning;
         let list_rows = (size.rows as f64 * size.matching_rows.max(1) as f64).sqrt() / lists;
         let deviations = if is_thorough { 5.0 } else { (2.2 + 0.2 * strictness.ln()).max(1.0) as f32 };
         Self {

@@ -15,7 +15,10 @@ const GROUPS_MAX: usize = 48;
 
 /// This many further centres are scanned for each list that is yielded. With fewer, a search must scan more
 /// lists for the same recall.
-const CENTRES_PER_LIST: usize = 20;
+const CENTRES_PER_LIST: f32 = 20.0;
+
+/// A time range skips most lists, and needs as many centres only for the others, down to this limit.
+const CENTRES_PER_LIST_MIN: f32 = 4.0;
 
 /// Centres are ordered by keys in steps of 1/N, which is less than the error of a key. Keys are at most 2.
 const KEY_STEPS: usize = 1_024;
@@ -44,12 +47,14 @@ pub(super) struct GroupWalk<'a> {
     /// The number of centres with each key.
     counts: Box<[u32; KEYS]>,
     taken: usize,
+    centres_per_list: usize,
     /// The keys and centres that were taken but not yielded, in descending order.
     batch: Vec<(u16, u32)>,
 }
 
 impl<'a> GroupWalk<'a> {
-    pub(super) fn new(query: &'a PreparedQuery, router: &'a SharedRouter) -> Self {
+    /// `timed_share` is the part of the lists that have rows within the search's time range.
+    pub(super) fn new(query: &'a PreparedQuery, router: &'a SharedRouter, timed_share: f32) -> Self {
         let groups = 0..router.groups.len() as u32;
         let expected = 4 * Self::centres_min(router);
         let rank = |group: u32| {
@@ -64,6 +69,7 @@ impl<'a> GroupWalk<'a> {
             keys: Vec::with_capacity(expected),
             counts: Box::new([0; KEYS]),
             taken: 0,
+            centres_per_list: (CENTRES_PER_LIST * timed_share).max(CENTRES_PER_LIST_MIN) as usize,
             batch: Vec::with_capacity(2 * BATCH_MIN),
         }
     }
@@ -77,10 +83,23 @@ impl<'a> GroupWalk<'a> {
         self.centres.len()
     }
 
-    /// Returns the member, the number and the key of the next list, if that key is at most `key_max`.
-    pub(super) fn next(&mut self, key_max: f32) -> Option<(usize, u32, f32)> {
-        if self.batch.is_empty() && self.taken < self.router.list_count() {
+    /// Returns the member, the number and the key of the next wanted list, if that key is at most `key_max`.
+    pub(super) fn next(
+        &mut self,
+        key_max: f32,
+        is_wanted: impl Fn(usize, u32) -> bool,
+    ) -> Option<(usize, u32, f32)> {
+        while self.batch.is_empty() && self.taken < self.router.list_count() {
             self.take_batch();
+            // Without a branch, so that the lookups overlap.
+            let mut kept = 0;
+            for at in 0..self.batch.len() {
+                let (_, centre) = self.batch[at];
+                self.batch[kept] = self.batch[at];
+                kept += usize::from(is_wanted(centre as usize >> 16, centre & 0xffff));
+            }
+            self.batch.truncate(kept);
+            self.batch.sort_unstable_by(|left, right| right.cmp(left));
         }
         let to_float = |key: u16| f32::from(key) / KEY_STEPS as f32;
         let (key, centre) = self.batch.pop_if(|(key, _)| to_float(*key) <= key_max)?;
@@ -89,7 +108,7 @@ impl<'a> GroupWalk<'a> {
 
     fn take_batch(&mut self) {
         let wanted = BATCH_MIN.max(self.taken / BATCH_SHARE);
-        let due = Self::centres_min(self.router) + CENTRES_PER_LIST * (self.taken + wanted / 2);
+        let due = Self::centres_min(self.router) + self.centres_per_list * (self.taken + wanted / 2);
         while self.centres.len() < due
             && let Some(group) = self.groups.pop()
         {
@@ -122,7 +141,6 @@ impl<'a> GroupWalk<'a> {
         );
         self.keys.truncate(self.centres.len());
         self.taken += self.batch.len();
-        self.batch.sort_unstable_by(|left, right| right.cmp(left));
     }
 
     fn scan(&mut self, group: Node) {

@@ -4,6 +4,7 @@ use super::encode::{block_bytes, byte_scale, refinement_bytes};
 use super::labels::RowLabels;
 use super::rotation::padded;
 use super::row_lists::RowLists;
+use super::time_lists::TimeLists;
 use super::times::RowTimes;
 use crate::codes::{Codes, QuantizationParams};
 use crate::error::VectorError;
@@ -79,6 +80,15 @@ pub struct IndexSummary {
     pub(super) has_outlier_lists: bool,
     /// The range of the vectors' lengths.
     pub(super) norms: [f32; 2],
+    pub(super) times: Option<[i64; 2]>,
+}
+
+impl IndexSummary {
+    /// Returns the first and the last time of the rows, if the index has their times.
+    #[must_use]
+    pub const fn times(&self) -> Option<[i64; 2]> {
+        self.times
+    }
 }
 
 /// An opened clustered index. Its lists and refinements are read through a
@@ -95,6 +105,8 @@ pub struct ClusteredIndex {
     /// Version 3 has labels and times, and version 2 neither.
     pub(super) labels: Option<RowLabels>,
     pub(super) times: Option<RowTimes>,
+    /// The bounds of the times and the lists by time. A builder has none.
+    pub(super) time_lists: Option<([i64; 2], TimeLists)>,
     pub(super) head_bytes: u64,
 }
 
@@ -123,6 +135,7 @@ impl ClusteredIndex {
             graph: None,
             labels: None,
             times: None,
+            time_lists: None,
             head_bytes: 0,
         }
     }
@@ -175,6 +188,7 @@ impl ClusteredIndex {
             + 2 * self.norms.codes.len()
             + self.labels.as_ref().map_or(0, RowLabels::memory_bytes)
             + self.times.as_ref().map_or(0, RowTimes::memory_bytes)
+            + self.time_lists.as_ref().map_or(0, |(_, lists)| lists.memory_bytes())
             + graph
     }
 
@@ -192,13 +206,14 @@ impl ClusteredIndex {
     }
 
     #[must_use]
-    pub const fn summary(&self) -> IndexSummary {
+    pub fn summary(&self) -> IndexSummary {
         IndexSummary {
             dimension: self.space.dimension(),
             rows: self.rows(),
             lists: self.lists.len() as u32,
             has_outlier_lists: self.labels.is_some(),
             norms: [self.norms.min, self.norms.max],
+            times: self.time_lists.as_ref().map(|(bounds, _)| *bounds),
         }
     }
 
@@ -317,13 +332,15 @@ impl ClusteredIndex {
         let labels = prefix.has_labels.then(|| RowLabels::decode(&mut cursor, &list_of_row)).transpose()?;
         let times = prefix.has_labels.then(|| RowTimes::decode(&mut cursor, rows)).transpose()?;
         cursor.finish()?;
-        let index = Self {
+        let mut index = Self {
             graph,
             labels,
             times,
             head_bytes: prefix.head_bytes,
             ..Self::new(space, centres, records, list_of_row, norms)
         };
+        index.time_lists =
+            index.times.as_ref().map(|times| (times.bounds(), TimeLists::new(times, &index.row_lists)));
         let has_length = index.head_bytes + index.section_bytes().iter().sum::<u64>() == length;
         if has_length { Ok(index) } else { Err(corrupt("section sizes do not match the object size")) }
     }

@@ -26,6 +26,7 @@ mod row_lists;
 mod search;
 mod sections;
 mod shared_router;
+mod time_lists;
 mod times;
 
 pub use build::ClusteredBuilder;
@@ -39,3 +40,5 @@ pub use search::{ClusteredRequest, ClusteredSearch, ClusteredWork, SearchEstimat
 pub use sections::{Section, SectionSource};
 pub use shared_router::{RouterGroups, SharedRouter};
 pub use times::RowTimes;
+
+pub(crate) use rotation::{round_within, sum_of};

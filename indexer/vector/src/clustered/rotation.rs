@@ -77,7 +77,7 @@ fn butterflies(values: &[f32; PART]) -> [f32; PART] {
 
 /// Sums a term over the elements of two vectors of the same padded length.
 #[inline(always)]
-pub(super) fn sum_of(left: &[f32], right: &[f32], term: impl Fn(f32, f32) -> f32) -> f32 {
+pub(crate) fn sum_of(left: &[f32], right: &[f32], term: impl Fn(f32, f32) -> f32) -> f32 {
     let mut sums = [0.0; SUM_LANES];
     for (left, right) in left.as_chunks::<SUM_LANES>().0.iter().zip(right.as_chunks::<SUM_LANES>().0) {
         for lane in 0..SUM_LANES {
@@ -90,7 +90,7 @@ pub(super) fn sum_of(left: &[f32], right: &[f32], term: impl Fn(f32, f32) -> f32
 /// Rounds to the nearest integer within a range. Unlike a cast, this is vectorized: adding 1.5 × 2²³ leaves
 /// the integer in the low bits.
 #[inline(always)]
-pub(super) fn round_within(value: f32, min: f32, max: f32) -> i32 {
+pub(crate) fn round_within(value: f32, min: f32, max: f32) -> i32 {
     const SHIFT: f32 = 12_582_912.0;
     let value = if value > min { value } else { min };
     let value = if value < max { value } else { max };

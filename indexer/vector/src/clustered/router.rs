@@ -22,6 +22,9 @@ pub(super) const FLAT_LISTS_MAX: usize = 768;
 /// A graph is walked only if at least 1/N of its lists may be searched.
 const ELIGIBLE_SHARE: usize = 4;
 
+/// The lists of a time range are spread evenly, so the shared router finds them while they are 1/N of all.
+const TIMED_SHARE: usize = 64;
+
 const DEGREE: usize = 16;
 const BUILD_EFFORT: usize = 80;
 const SPREAD: f32 = 1.2;
@@ -92,13 +95,13 @@ impl<'a> ListWalk<'a> {
         let mut next = 0;
         let mut member_of = |id| router?.member(id, next).inspect(|member| next = member + 1);
         let members: Vec<_> = indexes.iter().map(|searched| member_of(searched.id)).collect();
-        let covered: usize = members
-            .iter()
-            .zip(eligible)
-            .filter(|(member, _)| member.is_some())
-            .map(|(_, lists)| lists.count)
-            .sum();
-        let router = router.filter(|router| covered * ELIGIBLE_SHARE >= router.list_count());
+        let covered = || eligible.iter().zip(&members).filter(|(_, member)| member.is_some());
+        let at_any_time: usize = covered().map(|(lists, _)| lists.count_at_any_time).sum();
+        let covered: usize = covered().map(|(lists, _)| lists.count).sum();
+        let router = router.filter(|router| {
+            at_any_time * ELIGIBLE_SHARE >= router.list_count()
+                && covered * TIMED_SHARE >= router.list_count()
+        });
         let mut of_member = vec![None; router.map_or(0, |router| router.ids.len())];
         let (mut sets, mut first) = (Vec::new(), 0);
         for (number, ((searched, lists), member)) in (0..).zip(indexes.iter().zip(eligible).zip(members)) {
@@ -118,7 +121,7 @@ impl<'a> ListWalk<'a> {
             eligible,
             has_all: eligible.iter().all(EligibleLists::has_all),
             sets,
-            shared: router.map(|router| GroupWalk::new(query, router)),
+            shared: router.map(|router| GroupWalk::new(query, router, covered as f32 / at_any_time as f32)),
             members: of_member,
             seen: vec![0; (first as usize).div_ceil(64)],
             frontier: BinaryHeap::with_capacity(SEED_EXPANSIONS * 2 * DEGREE),
@@ -204,11 +207,16 @@ impl<'a> ListWalk<'a> {
         (set, node.0 as u32 - self.sets[set].first)
     }
 
-    /// Takes the nearest centre from the shared router or the frontier. Returns its index if that is
-    /// searched, its list and its key.
+    /// Takes the nearest centre from the shared router or the frontier. Returns its index if the list is
+    /// eligible, its list and its key.
     fn take_nearest(&mut self) -> Option<(Option<u32>, u32, f32)> {
         let key_max = self.frontier.peek().map_or(f32::INFINITY, |nearest| key_of(*nearest));
-        if let Some((member, list, key)) = self.shared.as_mut().and_then(|shared| shared.next(key_max)) {
+        let is_eligible = |index: u32, list| self.has_all || self.eligible[index as usize].contains(list);
+        let is_wanted =
+            |member: usize, list| self.members[member].is_some_and(|index| is_eligible(index, list));
+        if let Some((member, list, key)) =
+            self.shared.as_mut().and_then(|shared| shared.next(key_max, is_wanted))
+        {
             return Some((self.members[member], list, key));
         }
         let nearest = self.frontier.pop()?;
@@ -217,7 +225,8 @@ impl<'a> ListWalk<'a> {
         }
         let (set, list) = self.locate(nearest);
         self.expand(set, list);
-        Some((Some(self.sets[set].index), list, key_of(nearest)))
+        let index = self.sets[set].index;
+        Some((self.eligible[index as usize].contains(list).then_some(index), list, key_of(nearest)))
     }
 
     /// Returns the next list: its index, its number, and half the squared distance to its centre.
@@ -227,9 +236,7 @@ impl<'a> ListWalk<'a> {
         while self.ready.len() < slack
             && let Some((index, list, key)) = self.take_nearest()
         {
-            if let Some(index) =
-                index.filter(|index| self.has_all || self.eligible[*index as usize].contains(list))
-            {
+            if let Some(index) = index {
                 self.ready.push((node(key, list), index));
             }
         }

@@ -4,8 +4,8 @@
 const SLICE_WORDS: usize = 32;
 const SLICE_ROWS: usize = 64 * SLICE_WORDS;
 
-/// A slice that lacks at most this many rows counts as whole. A time range with a few deleted rows consists
-/// of such slices.
+/// A slice that lacks at most this many rows counts as whole. A filter on time or an ascending id, with a
+/// few deleted rows, consists of such slices.
 const HOLES_MAX: u32 = 128;
 
 /// A set of lists, with one bit for each.
@@ -16,9 +16,29 @@ impl ListSet {
         Self(vec![0; lists.div_ceil(64)])
     }
 
+    pub(super) fn from_words(words: &[u64]) -> Self {
+        Self(words.to_vec())
+    }
+
     #[inline(always)]
     pub(super) fn insert(&mut self, list: u16) {
         self.0[usize::from(list / 64)] |= 1 << (list % 64);
+    }
+
+    /// Adds the lists of another set, given as its words.
+    #[inline(always)]
+    pub(super) fn insert_all(&mut self, words: &[u64]) {
+        self.0.iter_mut().zip(words).for_each(|(word, more)| *word |= more);
+    }
+
+    #[inline(always)]
+    pub(super) fn intersect(&mut self, other: &Self) {
+        self.0.iter_mut().zip(&other.0).for_each(|(word, other)| *word &= other);
+    }
+
+    #[inline(always)]
+    pub(super) fn count(&self) -> usize {
+        self.0.iter().map(|word| word.count_ones() as usize).sum()
     }
 
     #[inline]
@@ -83,9 +103,7 @@ impl RowLists {
         for (slice, (words, whole)) in slices.enumerate().skip(first_word / SLICE_WORDS) {
             match words.iter().map(|word| word.count_ones()).sum::<u32>() {
                 0 => {}
-                rows if rows + HOLES_MAX >= SLICE_ROWS as u32 => {
-                    set.0.iter_mut().zip(whole).for_each(|(word, more)| *word |= more);
-                }
+                rows if rows + HOLES_MAX >= SLICE_ROWS as u32 => set.insert_all(whole),
                 _ => (slice * SLICE_WORDS..)
                     .zip(words)
                     .for_each(|(at, word)| self.add_word(at, *word, &mut set)),

@@ -122,19 +122,15 @@ impl<'a> ClusteredSearch<'a> {
                 reason: "the indexes differ in dimension, or the distance threshold is NaN",
             });
         }
-        let mut eligible = Vec::with_capacity(indexes.len());
-        kernels::active().vectorized(
+        let eligible = kernels::active().vectorized(
             #[inline(always)]
-            || {
-                for searched in indexes {
-                    eligible.push(EligibleLists::of(searched));
-                }
-            },
+            || EligibleLists::of_all(indexes),
         );
         let mut size = SearchSize::default();
         for (lists, searched) in eligible.iter().zip(indexes) {
             size.indexes += usize::from(lists.count > 0);
             size.lists += lists.count;
+            size.lists_at_any_time += lists.count_at_any_time;
             size.plain_lists += if searched.summary.has_outlier_lists { 0 } else { lists.count };
             size.rows += lists.rows;
             size.matching_rows += lists.matching_rows;
@@ -256,14 +252,17 @@ impl<'a> ClusteredSearch<'a> {
             }
             let batch = queue.iter().take(batch).take_while(|unit| reader.has(unit)).count();
             let units = &queue.make_contiguous()[..batch];
-            let (blocks, ends) = self.blocks_of(&reader, units);
+            let (blocks, ends) = self.blocks_of(source, &reader, units)?;
             // A scan waits for memory, so each block requests a later one.
             let mut requests = blocks.iter().map(|block| prefetch(block.bytes));
             requests.by_ref().take(BLOCKS_AHEAD).for_each(drop);
             let mut start = 0;
             for (at, (unit, end)) in units.iter().zip(ends).enumerate() {
-                if let Some(next) = units.get(at + 1) {
+                if let Some(next) = units.get(at + 1).filter(|_| ends[at + 1] > end) {
                     prefetch(index_of(next.index).centres.row(next.number));
+                }
+                if start == end {
+                    continue;
                 }
                 let blocks = blocks[std::mem::replace(&mut start, end)..end].iter();
                 let blocks = blocks.copied().inspect(|_| _ = requests.next());
@@ -304,21 +303,22 @@ impl<'a> ClusteredSearch<'a> {
 
     /// Returns the matching blocks of a batch, and where those of each list end. Each loop depends on the
     /// previous one, and is short so that its cache misses overlap.
-    fn blocks_of<'b>(
+    fn blocks_of<'b, S: SectionSource>(
         &self,
+        source: &S,
         reader: &'b SectionReader<'_>,
         units: &'b [Unit],
-    ) -> (Vec<MatchingBlock<'b>>, [usize; BATCH_LISTS_MAX]) {
+    ) -> Result<(Vec<MatchingBlock<'b>>, [usize; BATCH_LISTS_MAX]), S::Error> {
         let mut lists: [&[u8]; BATCH_LISTS_MAX] = Default::default();
         for (bytes, unit) in lists.iter_mut().zip(units) {
             *bytes = reader.bytes(self.indexes[unit.index as usize].index, unit).unwrap_or_default();
         }
-        let mut has_labels = false;
+        let mut skips_blocks = false;
         for (unit, bytes) in units.iter().zip(lists) {
-            let SearchedIndex { filter, labels, .. } = self.indexes[unit.index as usize];
-            // Labels exclude most blocks without reading them.
-            if labels.is_some() && filter.is_none() {
-                has_labels = true;
+            let SearchedIndex { filter, labels, times, .. } = self.indexes[unit.index as usize];
+            // Labels and times exclude most blocks without reading them.
+            if (labels.is_some() || times.is_some()) && filter.is_none() {
+                skips_blocks = true;
             } else {
                 prefetch_pages(bytes);
             }
@@ -329,18 +329,45 @@ impl<'a> ClusteredSearch<'a> {
         let count = lists.iter().map(|bytes| bytes.len()).sum::<usize>() / block_bytes(self.query.padded());
         let (mut blocks, mut ends) = (Vec::with_capacity(count), [0; BATCH_LISTS_MAX]);
         for ((unit, bytes), end) in units.iter().zip(lists).zip(&mut ends) {
-            self.eligible[unit.index as usize]
-                .blocks(unit.number, bytes)
-                .for_each(|block| blocks.push(block));
+            for mut block in self.eligible[unit.index as usize].blocks(unit.number, bytes) {
+                if block.undecided != 0 {
+                    self.decide_times(source, unit.index as usize, &mut block)?;
+                }
+                if block.mask != 0 {
+                    blocks.push(block);
+                }
+            }
             *end = blocks.len();
         }
-        if has_labels {
+        if skips_blocks {
             let page = |block: &MatchingBlock<'_>| block.bytes.as_ptr().addr() / PAGE_BYTES;
             blocks
                 .chunk_by(|left, right| page(left) == page(right))
                 .for_each(|same| prefetch(&same[0].bytes[..1]));
         }
-        (blocks, ends)
+        Ok((blocks, ends))
+    }
+
+    /// Removes the undecided rows of a block that are outside the time range.
+    #[cold]
+    fn decide_times<S: SectionSource>(
+        &self,
+        source: &S,
+        index: usize,
+        block: &mut MatchingBlock<'_>,
+    ) -> Result<(), S::Error> {
+        let SearchedIndex { index: stored, times: Some(range), .. } = self.indexes[index] else {
+            return Ok(());
+        };
+        for at in (0..BLOCK_ROWS).filter(|at| block.undecided >> at & 1 == 1) {
+            let row = block.row(at);
+            let is_within = match stored.times().and_then(|times| times.is_within(row, range)) {
+                Some(is_within) => is_within,
+                None => row < stored.rows() && source.is_within_times(index, row)?,
+            };
+            block.mask &= !(u16::from(!is_within) << at);
+        }
+        Ok(())
     }
 
     /// Offers the matching rows of a list.
@@ -368,7 +395,7 @@ impl<'a> ClusteredSearch<'a> {
         let mut bounds = [0.0; BLOCK_ROWS];
         let mut outcome = ListOutcome::Excluded;
         let (rows_before, mut has_deleted) = (work.rows_scanned, false);
-        for MatchingBlock { bytes: block, slot, rows: count, mut mask } in blocks {
+        for MatchingBlock { bytes: block, slot, rows: count, mut mask, .. } in blocks {
             let tail = block[block.len() - BLOCK_TAIL_BYTES..].as_chunks::<4>().0;
             let (factors, rows) = (&tail[BLOCK_ROWS..2 * BLOCK_ROWS], &tail[2 * BLOCK_ROWS..]);
             work.rows_scanned += count as u64;

@@ -38,6 +38,10 @@ pub trait SectionSource {
         false
     }
 
+    /// Whether a row is within the time range of its index. It is called only for the few rows that are too
+    /// near an end of the range for the index to decide.
+    fn is_within_times(&self, index: usize, row: u32) -> Result<bool, Self::Error>;
+
     /// Runs a step that may take more than a few milliseconds.
     fn run_long<T>(&self, step: impl FnOnce() -> T) -> T {
         step()

@@ -3,7 +3,6 @@
 
 use crate::error::VectorError;
 use crate::format::Cursor;
-use crate::kernels::bits_of;
 use std::ops::RangeInclusive;
 
 const WORD_ROWS: usize = 64;
@@ -11,15 +10,25 @@ const WORD_ROWS: usize = 64;
 /// The times of an index's rows.
 #[derive(Debug)]
 pub struct RowTimes {
-    /// The earliest and the latest time of the rows of each word of a bitmap.
+    /// The earliest and the latest time of every 64 rows.
     bounds: Vec<[i64; 2]>,
     codes: Vec<u16>,
 }
 
+/// The number of low bits that the code of a time within these bounds lacks.
+const fn shift_of([min, max]: [i64; 2]) -> u32 {
+    (u64::BITS - u16::BITS).saturating_sub(max.abs_diff(min).leading_zeros())
+}
+
 /// Returns the 16 highest bits that can differ between times within these bounds.
-const fn code_of(time: i64, [min, max]: [i64; 2]) -> u16 {
-    let shift = (u64::BITS - u16::BITS).saturating_sub(max.abs_diff(min).leading_zeros());
-    (time.abs_diff(min) >> shift) as u16
+pub(super) const fn code_of(time: i64, bounds: [i64; 2]) -> u16 {
+    (time.abs_diff(bounds[0]) >> shift_of(bounds)) as u16
+}
+
+/// Returns the first and the last time that have a code.
+fn times_of(code: u16, bounds @ [min, max]: [i64; 2]) -> [i64; 2] {
+    let first = min.saturating_add_unsigned(u64::from(code) << shift_of(bounds));
+    [first, first.saturating_add((1 << shift_of(bounds)) - 1)].map(|time| time.min(max))
 }
 
 impl RowTimes {
@@ -34,27 +43,23 @@ impl RowTimes {
         coded
     }
 
-    /// Returns a word of the bitmap of the rows within a range, or `None` if the time of one of its rows is
-    /// too near an end of the range to decide.
+    /// Whether a row is within a range, or `None` if its time is too near an end of the range to decide.
     #[must_use]
-    pub fn word_within(&self, word: usize, range: &RangeInclusive<i64>) -> Option<u64> {
-        let bounds @ [min, max] = *self.bounds.get(word)?;
-        let (first, last) = (*range.start(), *range.end());
-        if first > max || last < min {
-            return Some(0);
-        }
-        let codes = self.codes.chunks(WORD_ROWS).nth(word)?;
-        let mut bits = u64::MAX >> (WORD_ROWS - codes.len());
-        let decisive_code = |time| Some(code_of(time, bounds)).filter(|code| !codes.contains(code));
-        if first > min {
-            let low = decisive_code(first)?;
-            bits &= bits_of(codes, |code| code > low);
-        }
-        if last < max {
-            let high = decisive_code(last)?;
-            bits &= bits_of(codes, |code| code < high);
-        }
-        Some(bits)
+    pub fn is_within(&self, row: u32, range: &RangeInclusive<i64>) -> Option<bool> {
+        let [first, last] = times_of(*self.codes.get(row as usize)?, self.bounds[row as usize / WORD_ROWS]);
+        let is_outside = last < *range.start() || first > *range.end();
+        (is_outside || range.contains(&first) && range.contains(&last)).then_some(!is_outside)
+    }
+
+    /// Returns the first and the last time of all rows.
+    pub(super) fn bounds(&self) -> [i64; 2] {
+        self.bounds.iter().fold([i64::MAX, i64::MIN], |all, word| [all[0].min(word[0]), all[1].max(word[1])])
+    }
+
+    /// Returns the time of each row, rounded down to its code.
+    pub(super) fn rounded(&self) -> impl Iterator<Item = i64> {
+        let words = self.codes.chunks(WORD_ROWS).zip(&self.bounds);
+        words.flat_map(|(codes, bounds)| codes.iter().map(|code| times_of(*code, *bounds)[0]))
     }
 
     pub(super) fn memory_bytes(&self) -> usize {
@@ -83,7 +88,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn words_are_exact_and_undecided_only_near_an_end(
+        fn rows_are_exact_and_undecided_only_near_an_end(
             mut times in vec(
                 prop_oneof![50 => any::<i64>(), 1 => Just(i64::MIN), 1 => Just(i64::MAX)],
                 3..200,
@@ -99,13 +104,10 @@ mod tests {
             let coded = RowTimes::new(&times);
             let after_row = times[times.len() / 2].saturating_add(1);
             for range in [ends[0]..=ends[1], ends[1]..=ends[0], after_row..=ends[0], ends[0]..=after_row] {
-                for (word, times) in times.chunks(64).enumerate() {
-                    let exact =
-                        times.iter().rfold(0, |bits, time| bits << 1 | u64::from(range.contains(time)));
-                    let step = u64::MAX >> shift >> 16;
-                    let is_near = |end: &i64| times.iter().any(|time| time.abs_diff(*end) <= step);
-                    match coded.word_within(word, &range) {
-                        Some(bits) => prop_assert_eq!(bits, exact),
+                for (row, time) in (0..).zip(&times) {
+                    let is_near = |end: &i64| time.abs_diff(*end) <= u64::MAX >> shift >> 16;
+                    match coded.is_within(row, &range) {
+                        Some(is_within) => prop_assert_eq!(is_within, range.contains(time)),
                         None => prop_assert!(is_near(range.start()) || is_near(range.end())),
                     }
                 }

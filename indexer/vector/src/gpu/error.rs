@@ -14,7 +14,7 @@ pub enum GpuError {
     )]
     Driver(String),
     /// The device is out of memory.
-    #[error("failed to allocate GPU memory: out of memory")]
+    #[error("failed to allocate memory for vectors: the worker's device is full")]
     OutOfMemory,
     /// A driver call failed.
     #[error("{function} failed with CUDA error {code}{}", explanation(*.code))]
@@ -24,9 +24,12 @@ pub enum GpuError {
         /// Its `CUresult`.
         code: u32,
     },
-    /// The batch or its result is invalid.
-    #[error("failed to search a batch: {0}")]
-    Batch(&'static str),
+    /// A vector has no direction, or another dimension than expected.
+    #[error("failed to encode a vector: it is zero, not finite, or of another dimension")]
+    Vector,
+    /// A call does not fit the table, or the device returned an impossible result.
+    #[error("failed to use the table of vectors: {0}")]
+    Table(&'static str),
 }
 
 /// Explains the codes that an administrator can act on.
@@ -61,10 +64,10 @@ impl GpuError {
     #[must_use]
     pub const fn kind(&self) -> ErrorKind {
         match self {
-            Self::Backend(_) => ErrorKind::InvalidInput,
+            Self::Backend(_) | Self::Vector => ErrorKind::InvalidInput,
             Self::Driver(_) => ErrorKind::Unsupported,
             Self::OutOfMemory => ErrorKind::Exhausted,
-            Self::Call { .. } | Self::Batch(_) => ErrorKind::Internal,
+            Self::Call { .. } | Self::Table(_) => ErrorKind::Internal,
         }
     }
 }

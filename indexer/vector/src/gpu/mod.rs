@@ -1,64 +1,20 @@
-//! Batched exact search over int8 codes, as run by GPU pool workers. Calls block; the caller chooses the
+//! Batched exact search by cosine distance, as run by GPU pool workers. Calls block; the caller chooses the
 //! thread.
 //!
-//! Full vectors are not used here. A backend returns the candidates for the nearest rows, and the indexer
-//! scores them.
+//! Rows are encoded (`codes`) and added to a [`VectorTable`], which plans a pass for a batch of searches
+//! (`pass`) and has a backend run it. The result is a shortlist, which the indexer scores from the full
+//! vectors.
 
+mod backend;
+mod codes;
 mod cpu;
 mod cuda;
 mod error;
+mod pass;
+mod search;
+mod table;
 
-pub use cpu::CpuBackend;
-pub use cuda::CudaBackend;
+pub use codes::{CodedRows, TableQuery};
 pub use error::GpuError;
-
-use crate::{CodeTable, Shortlist};
-use std::str::FromStr;
-
-/// The maximum number of queries that share one pass over the codes.
-pub const BATCH_QUERIES_MAX: usize = 128;
-
-/// A backend that compares codes. All backends produce the same shortlists.
-pub trait Backend {
-    /// Offers every relevant row of a table to each query. A backend may cache the table, so a `key` must
-    /// always refer to the same codes.
-    ///
-    /// # Errors
-    /// After a [`GpuError`], the shortlists are incomplete.
-    fn search(&mut self, key: u64, table: CodeTable<'_>, queries: &mut [Shortlist]) -> Result<(), GpuError>;
-}
-
-/// The backend selection.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub enum BackendKind {
-    /// The first NVIDIA GPU.
-    #[default]
-    Cuda,
-    /// One CPU core.
-    Cpu,
-}
-
-impl BackendKind {
-    /// Opens the backend for the calling thread.
-    ///
-    /// # Errors
-    /// Fails if there is no driver or no device.
-    pub fn open(self) -> Result<Box<dyn Backend>, GpuError> {
-        Ok(match self {
-            Self::Cuda => Box::new(CudaBackend::open("libcuda.so.1")?),
-            Self::Cpu => Box::new(CpuBackend),
-        })
-    }
-}
-
-impl FromStr for BackendKind {
-    type Err = GpuError;
-
-    fn from_str(name: &str) -> Result<Self, GpuError> {
-        match name {
-            "cuda" => Ok(Self::Cuda),
-            "cpu" => Ok(Self::Cpu),
-            _ => Err(GpuError::Backend(name.to_owned())),
-        }
-    }
-}
+pub use search::{Candidate, PartKey, SearchedPart, Shortlist, TableSearch};
+pub use table::{BackendKind, VectorTable};

@@ -59,24 +59,22 @@ fn spread(graph: &Graph, reached: &mut [bool], open: &mut Vec<u32>) {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 mod tests {
     use super::*;
     use crate::graph::{BuildOptions, build};
-    use crate::{CodeSet, Threads, VectorSpace, kernels};
-    use siltstone_core::NamespaceId;
+    use crate::{Threads, kernels};
 
     const OPTIONS: BuildOptions =
         BuildOptions { degree: 8, effort: 40, spread: 1.4, threads: Threads::new(1) };
 
     /// Groups of equal vectors, in which every row shadows the others.
-    fn groups() -> CodeSet {
-        let mut set = CodeSet::new(VectorSpace::new(NamespaceId(1), "m", 16, Metric::Cosine).unwrap(), 0);
+    fn groups() -> Codes {
+        let mut set = Codes::new(16);
         for row in 0..3_000_u32 {
             let group = row % 7;
             let vector: Vec<f32> =
                 (0..16_u32).map(|element| ((element * 31 + group * 17) % 13) as f32 - 5.5).collect();
-            set.extend(&vector).unwrap();
+            set.push(Metric::Cosine, &vector, vector.iter().map(|x| x * x).sum::<f32>().sqrt());
         }
         set
     }
@@ -85,7 +83,7 @@ mod tests {
     fn every_row_of_a_built_graph_can_be_reached() {
         let set = groups();
         for degree in [4, 16] {
-            let graph = build(set.table().0, Metric::Cosine, &BuildOptions { degree, ..OPTIONS });
+            let graph = build(&set, Metric::Cosine, &BuildOptions { degree, ..OPTIONS });
             let mut reached = vec![false; 3_000];
             reached[graph.entry as usize] = true;
             spread(&graph, &mut reached, &mut vec![graph.entry]);
@@ -96,14 +94,14 @@ mod tests {
     #[test]
     fn row_without_incoming_edges_is_linked() {
         let set = groups();
-        let mut graph = build(set.table().0, Metric::Cosine, &OPTIONS);
+        let mut graph = build(&set, Metric::Cosine, &OPTIONS);
         let lost = (graph.entry + 1) % 3_000;
         for slot in 0..3_000 {
             let kept: Vec<u32> =
                 graph.layers[0].links(slot).iter().copied().filter(|link| *link != lost).collect();
             graph.layers[0].set_links(slot, &kept);
         }
-        connect(&mut graph, set.table().0, kernels::active(), Metric::Cosine);
+        connect(&mut graph, &set, kernels::active(), Metric::Cosine);
         assert!((0..3_000).any(|slot| graph.layers[0].links(slot).contains(&lost)));
     }
 
@@ -111,7 +109,7 @@ mod tests {
     fn graph_is_independent_of_thread_count() {
         let set = groups();
         let of = |threads| {
-            build(set.table().0, Metric::Cosine, &BuildOptions { threads: Threads::new(threads), ..OPTIONS })
+            build(&set, Metric::Cosine, &BuildOptions { threads: Threads::new(threads), ..OPTIONS })
         };
         assert_eq!(of(1), of(3));
     }

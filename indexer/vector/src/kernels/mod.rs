@@ -25,13 +25,14 @@ pub use blocks::{
 
 use crate::error::VectorError;
 use std::sync::atomic::{AtomicU8, Ordering};
+use zerocopy::{Immutable, IntoBytes};
 
 /// The size of an AVX-512 register. Rows of codes are padded to a multiple of it, so that kernels need no
 /// tail handling.
 pub const CODE_LANES: usize = 64;
 
 /// A register's worth of codes, aligned so that a load never crosses a cache line.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Immutable, IntoBytes)]
 #[repr(C, align(64))]
 pub struct Lanes(pub [i8; CODE_LANES]);
 

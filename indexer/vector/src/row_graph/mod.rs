@@ -6,11 +6,10 @@ mod usearch;
 
 pub use layout::IndexLayout;
 
-use crate::codes::CodedQuery;
+use crate::codes::{CodedQuery, Codes};
 use crate::error::VectorError;
 use crate::graph::{self, BuildOptions, Graph};
 use crate::kernels::CODE_LANES;
-use crate::shortlist::CodeSet;
 use crate::space::VectorSpace;
 use crate::threads::Threads;
 
@@ -51,7 +50,11 @@ impl IndexLayout {
     /// Creates an empty graph for this many rows.
     pub fn new_graph(self, space: VectorSpace, rows: usize) -> Result<Box<dyn RowGraph>, VectorError> {
         match self {
-            Self::Graph => Ok(Box::new(CodeGraph { codes: CodeSet::new(space, rows), graph: None })),
+            Self::Graph => {
+                let mut codes = Codes::new(space.dimension());
+                codes.reserve(rows);
+                Ok(Box::new(CodeGraph { space, codes, graph: None }))
+            }
             #[cfg(feature = "usearch")]
             Self::Usearch => Ok(Box::new(usearch::UsearchGraph::new(&space, rows)?)),
             _ => Err(VectorError::Layout { reason: "it has no graph in this binary" }),
@@ -70,25 +73,30 @@ fn passes(filter: Option<&[u64]>, row: u32) -> bool {
 }
 
 struct CodeGraph {
-    codes: CodeSet,
+    space: VectorSpace,
+    codes: Codes,
     graph: Option<Graph>,
 }
 
 impl RowGraph for CodeGraph {
     fn extend(&mut self, vectors: &[f32], _: Threads) -> Result<(), VectorError> {
-        self.codes.extend(vectors)
+        for vector in vectors.chunks(self.space.dimension()) {
+            let row = self.codes.len() as u64;
+            let length = self.space.check(vector).map_err(|reason| VectorError::Input { row, reason })?;
+            self.codes.push(self.space.metric(), vector, length);
+        }
+        Ok(())
     }
 
     fn finish(&mut self, threads: Threads) {
         let options = BuildOptions { degree: DEGREE, effort: BUILD_EFFORT, spread: SPREAD, threads };
-        let table = self.codes.table();
-        self.graph = (table.rows() > 0).then(|| graph::build(table.0, self.codes.space().metric(), &options));
+        self.graph = (self.codes.len() > 0).then(|| graph::build(&self.codes, self.space.metric(), &options));
     }
 
     fn search(&self, vector: &[f32], limit: usize, filter: Option<&[u64]>) -> Result<Vec<u32>, VectorError> {
         let graph = self.graph.as_ref().ok_or(VectorError::Request { reason: "the graph is not built" })?;
-        let query = CodedQuery::new(self.codes.space(), vector)?;
-        let codes = self.codes.table().0;
+        let query = CodedQuery::new(&self.space, vector)?;
+        let codes = &self.codes;
         let found = graph.search(codes, &query, effort(limit, codes.len()), |row| passes(filter, row));
         let slack = |row| query.slack(codes.term(row));
         let highs = found.iter().take(limit).map(|near| near.key + slack(near.row));

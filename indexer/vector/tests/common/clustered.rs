@@ -22,9 +22,17 @@ pub(crate) fn write(vectors: &[Vec<f32>], threads: Threads) -> Vec<u8> {
 }
 
 pub(crate) fn write_labelled(vectors: &[Vec<f32>], labels: &[String], threads: Threads) -> Vec<u8> {
+    write_tagged(vectors, labels.iter().map(String::as_str).zip((0..).step_by(1_000_000)), threads)
+}
+
+pub(crate) fn write_tagged<'a>(
+    vectors: &[Vec<f32>],
+    tags: impl Iterator<Item = (&'a str, i64)>,
+    threads: Threads,
+) -> Vec<u8> {
     let mut builder = ClusteredBuilder::new(space(vectors[0].len(), Metric::Cosine), vectors.len());
     builder.extend(&vectors.concat()).unwrap();
-    builder.extend_tags(labels.iter().map(String::as_str).zip((0..).step_by(1_000_000)));
+    builder.extend_tags(tags);
     builder.finish(threads).unwrap()
 }
 
@@ -61,8 +69,15 @@ pub(crate) enum Access {
     Remote,
 }
 
-/// Indexes, where their sections are, and which rows are deleted.
-pub(crate) struct Source<'a>(pub(crate) &'a [Stored], pub(crate) Access, pub(crate) &'a dyn Fn(u32) -> bool);
+type RowTest<'a> = &'a dyn Fn(u32) -> bool;
+
+/// Indexes, where their sections are, which rows are deleted, and which are within the time range.
+pub(crate) struct Source<'a>(
+    pub(crate) &'a [Stored],
+    pub(crate) Access,
+    pub(crate) RowTest<'a>,
+    pub(crate) RowTest<'a>,
+);
 
 impl SectionSource for Source<'_> {
     type Error = VectorError;
@@ -85,6 +100,10 @@ impl SectionSource for Source<'_> {
 
     fn is_deleted(&self, _: usize, row: u32) -> bool {
         self.2(row)
+    }
+
+    fn is_within_times(&self, _: usize, row: u32) -> Result<bool, VectorError> {
+        Ok(self.3(row))
     }
 
     fn check(&self) -> Result<(), VectorError> {
@@ -137,7 +156,7 @@ impl Corpus {
             })
             .collect();
         let (candidates, work) = ClusteredSearch::new(&searched, self.router.as_ref(), request)?
-            .run(&Source(&self.parts, access, &|_| false))?;
+            .run(&Source(&self.parts, access, &|_| false, &|_| true))?;
         Ok((
             candidates.iter().map(|candidate| candidate.index * rows + candidate.row as usize).collect(),
             work,

@@ -2,7 +2,6 @@
 
 use super::indexes::{FilteredIndex, SearchScope};
 use super::neighbours::Neighbour;
-use super::selection::{SelectedRows, Selection};
 use crate::view::ViewContext;
 use bytes::Bytes;
 use futures::stream::{self, StreamExt, TryStreamExt};
@@ -35,12 +34,7 @@ pub(super) fn search(
     loop {
         let timer = StageTimer::start("vector lists");
         let (candidates, work) = prepared(scope, indexes, recall, depth, |search| {
-            search.run(&IndexSections {
-                context: scope.context,
-                selection: scope.selection,
-                indexes,
-                reads: Cell::new(0),
-            })
+            search.run(&IndexSections { scope, indexes, reads: Cell::new(0) })
         })??;
         timer.finish(work.rows_scanned);
         let rows =
@@ -76,18 +70,20 @@ fn prepared<T>(
     with: impl FnOnce(&ClusteredSearch<'_>) -> T,
 ) -> Result<T, ReadError> {
     let mut searched = Vec::with_capacity(indexes.len());
-    for FilteredIndex { shared, opened, summary, filter, labels, .. } in indexes {
+    let times = scope.selection.times();
+    for FilteredIndex { shared, opened, summary, filter, labels, is_timed, .. } in indexes {
         searched.push(SearchedIndex {
             id: shared.id.0,
             index: &opened.index,
             summary: **summary,
             filter: filter.as_deref(),
             labels: labels.as_deref(),
+            times: is_timed.then_some(&times),
         });
     }
     let opened: Vec<_> = indexes.iter().map(|index| index.opened).collect();
-    let has_bitmap = scope.selection.namespaces.contains(&SelectedRows::Some);
-    let router = scope.context.vector_indexes().shared_router(&opened, has_bitmap);
+    let is_partial = scope.selection.has_bitmaps() || indexes.iter().any(|index| index.is_timed);
+    let router = scope.context.vector_indexes().shared_router(&opened, is_partial);
     let target = &scope.resolved.target;
     let request = ClusteredRequest {
         vector: target.values(),
@@ -104,8 +100,7 @@ fn prepared<T>(
 
 /// Supplies a search from the memory cache, or else from the store.
 struct IndexSections<'a> {
-    context: &'a ViewContext,
-    selection: &'a Selection,
+    scope: &'a SearchScope<'a>,
     indexes: &'a [FilteredIndex<'a>],
     reads: Cell<usize>,
 }
@@ -117,14 +112,14 @@ impl SectionSource for IndexSections<'_> {
         let FilteredIndex { shared, opened, .. } = &self.indexes[index];
         let held = &shared.sections[section as usize];
         if held.get().is_none() {
-            let ViewContext { runtime, manifest, .. } = self.context;
-            _ = held.set(self.context.vector_indexes().section(runtime, manifest, opened, section)?);
+            let ViewContext { runtime, manifest, .. } = self.scope.context;
+            _ = held.set(self.scope.context.vector_indexes().section(runtime, manifest, opened, section)?);
         }
         held.get().map(AsRef::as_ref)
     }
 
     fn fetch(&self, ranges: &[(usize, ByteRange)]) -> Result<Vec<Bytes>, ReadError> {
-        let Self { context, indexes, .. } = *self;
+        let Self { scope: SearchScope { context, .. }, indexes, .. } = *self;
         let reads = ranges.iter().map(|(index, range)| {
             context.vector_indexes().fetch(&context.manifest, indexes[*index].opened, range.clone())
         });
@@ -134,16 +129,23 @@ impl SectionSource for IndexSections<'_> {
     }
 
     fn is_remote(&self) -> bool {
-        self.context.has_disk_cache()
+        self.scope.context.has_disk_cache()
     }
 
     fn is_deleted(&self, index: usize, row: u32) -> bool {
         let FilteredIndex { view, shared, opened, filter, .. } = &self.indexes[index];
-        let deleted = self.selection.deleted(*view).filter(|_| filter.is_none());
+        let deleted = self.scope.selection.deleted(*view).filter(|_| filter.is_none());
         deleted.is_some_and(|deleted| {
             let words = shared.visible.get_or_init(|| opened.visible_rows(deleted));
             words.get(row as usize / 64).is_some_and(|word| word >> (row % 64) & 1 == 0)
         })
+    }
+
+    fn is_within_times(&self, index: usize, row: u32) -> Result<bool, ReadError> {
+        let FilteredIndex { view, opened, .. } = &self.indexes[index];
+        let address = opened.addresses.get(row).ok_or_else(|| opened.mismatch())?;
+        let offsets = self.scope.views[*view].offsets_within(address.chunk(), self.scope.selection.range)?;
+        Ok(offsets.contains(address.offset() as u16))
     }
 
     fn run_long<T>(&self, step: impl FnOnce() -> T) -> T {

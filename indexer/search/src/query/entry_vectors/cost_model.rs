@@ -1,70 +1,67 @@
-//! Estimates the time of a search on the CPU and on the GPU pool. Pure functions.
+//! Classifies a search by its cost, and predicts the time of an exact one on the CPU.
 
+use super::indexes::SearchScope;
+use super::selection::SelectedRows;
+use crate::gpu::{FilterKind, SearchClass};
+use crate::view::FieldIndex;
+use siltstone_core::bitmap::Block;
+use siltstone_query::TimeRange;
 use std::time::Duration;
 
 /// The time to compare a full vector, with AVX-512.
 const SCAN_ROW_NS: f64 = 64.0;
 const SCAN_ELEMENT_NS: f64 = 0.4;
 
-/// The time allowed to a worker per index, and its minimum rate of reading codes. A CPU core reaches this
-/// rate; a GPU is far faster.
-const WORKER_INDEX_TIME: Duration = Duration::from_millis(1);
-const WORKER_BYTES_PER_NS: u64 = 5;
-
-/// The part of a search that the pool could take over. Walks of a graph over rows are excluded, because they
-/// are fast.
-#[derive(Clone, Copy, Debug, Default)]
+/// The size of a search of indexes. Only the manifest is used, so no index is opened.
+#[derive(Clone, Copy)]
 pub(super) struct SearchCost {
-    indexes: u32,
-    /// The size of their codes.
-    bytes: u64,
-    cpu_ns: f64,
+    pub(super) class: SearchClass,
+    /// Of all vectors of the indexes.
+    pub(super) elements: u64,
+    /// The time to compare the matching ones.
+    pub(super) scan: Duration,
 }
 
 impl SearchCost {
-    /// Adds an index whose time on the CPU is added separately.
-    pub(super) const fn add_index(&mut self, rows: u32, dimension: usize) {
-        self.indexes += 1;
-        self.bytes += rows as u64 * dimension as u64;
-    }
-
-    /// Adds the comparison of some rows by their full vectors.
-    pub(super) fn add_scan(&mut self, rows: u64, dimension: usize) {
-        self.add_cpu_ns(rows as f64 * (SCAN_ROW_NS + SCAN_ELEMENT_NS * dimension as f64));
-    }
-
-    pub(super) const fn add_cpu_ns(&mut self, ns: f64) {
-        self.cpu_ns += ns;
-    }
-
-    /// The expected latency on the CPU under the current load of this process.
-    pub(super) fn cpu_ms(&self, queries_per_core: f64) -> f64 {
-        self.cpu_ns * queries_per_core.max(1.0) / 1e6
-    }
-
-    pub(super) fn is_hard(&self, queries_per_core: f64, hard_query_ms: u32) -> bool {
-        self.cpu_ns > 0.0 && self.cpu_ms(queries_per_core) >= f64::from(hard_query_ms)
-    }
-
-    /// The maximum worker time charged. A GPU reads all rows regardless of the filter.
-    pub(super) fn worker_time_max(&self) -> Duration {
-        WORKER_INDEX_TIME * self.indexes + Duration::from_nanos(self.bytes / WORKER_BYTES_PER_NS)
+    pub(super) fn of(scope: &SearchScope<'_>, indexes: &[&FieldIndex]) -> Self {
+        let SearchScope { views, resolved, selection, limit, .. } = *scope;
+        let mut rows = 0;
+        let mut matches = 0.0;
+        for index in indexes {
+            rows += u64::from(index.vectors);
+            matches += match selection.namespaces[index.view] {
+                SelectedRows::All if selection.range == TimeRange::ALL => index.vectors.into(),
+                SelectedRows::All => {
+                    f64::from(index.vectors) * share(selection.range, views[index.view].index_bounds(index))
+                }
+                _ => selection
+                    .bitmaps_of(&index.record)
+                    .map(|bitmap| f64::from(Block(bitmap.words).count()))
+                    .sum(),
+            };
+        }
+        let dimension = resolved.target.values().len();
+        let filter = if selection.has_bitmaps() {
+            FilterKind::Bitmaps
+        } else if selection.has_deployments() {
+            FilterKind::Deployments
+        } else {
+            FilterKind::None
+        };
+        let class = SearchClass {
+            indexes: (indexes.len() as f64).log2() as u8,
+            elements: (matches * dimension as f64).log2() as u8,
+            limit: (limit as f64).log2() as u8,
+            recall: resolved.recall.map(|recall| (1.0 - recall).recip().log2().round() as u8),
+            filter,
+        };
+        let scan_ns = matches * (SCAN_ROW_NS + SCAN_ELEMENT_NS * dimension as f64);
+        Self { class, elements: rows * dimension as u64, scan: Duration::from_nanos(scan_ns as u64) }
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn rows_dimension_and_queue_raise_scan_cost() {
-        let is_hard = |rows, dimension, queries_per_core| {
-            let mut cost = SearchCost::default();
-            cost.add_scan(rows, dimension);
-            cost.is_hard(queries_per_core, 50)
-        };
-        assert!(!is_hard(62_500, 384, 0.5) && !SearchCost::default().is_hard(1.0, 0));
-        assert!(is_hard(500_000, 384, 0.5) && is_hard(62_500, 3_072, 0.5));
-        assert!(is_hard(62_500, 384, 4.0));
-    }
+/// Returns the part of a closed interval that is within a range which overlaps it.
+fn share(range: TimeRange, (first, last): (i64, i64)) -> f64 {
+    let within = range.end_ns.min(last).abs_diff(range.start_ns.max(first));
+    (within as f64 + 1.0) / (last.abs_diff(first) as f64 + 1.0)
 }

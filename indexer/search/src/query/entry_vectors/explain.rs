@@ -3,11 +3,13 @@
 use super::cost_model::SearchCost;
 use super::indexes::{FilteredIndex, SearchScope};
 use super::selection::{SelectedRows, Selection};
-use super::{EntryVectorQuery, clustered, routing, row_graph};
+use super::{EntryVectorQuery, clustered, row_graph};
 use crate::gpu::GpuPool;
 use crate::query::{QueryError, RowFilter};
 use crate::view::{FieldIndexes, NamespaceView};
-use siltstone_cost::budget::Money;
+use siltstone_query::TimeRange;
+use siltstone_runtime::read::ReadError;
+use std::time::Duration;
 
 /// Formats the plan with one line per step.
 pub fn explain_entry_vectors(
@@ -39,47 +41,34 @@ pub fn explain_entry_vectors(
                 if row_graph::plan(&scope, &index)?.is_some() { &mut walked } else { &mut clustered };
             indexes.push(index);
         }
+        let cost = SearchCost::of(&scope, &indexes);
+        let mut model = if resolved.recall.is_some() { Duration::ZERO } else { cost.scan };
         if let Some(recall) = resolved.recall.filter(|_| !clustered.is_empty()) {
             let estimate = clustered::estimate(&scope, &clustered, recall)?;
+            model = Duration::from_nanos(estimate.cpu_ns as u64);
             lines.push(format!(
                 "  for a recall of {recall}, about {} of {} matching lists are scanned",
                 estimate.lists_scanned, estimate.lists
             ));
         }
-        let cost = match resolved.recall {
-            Some(_) => routing::approximate_cost(&scope, &clustered)?,
-            None => routing::exact_cost(&scope, &indexes),
-        };
-        lines.push(explain_cost(&scope, &cost, pool));
+        lines.push(explain_cost(&scope, cost, model, pool));
         lines.extend(damaged.iter().map(|text| format!("  damaged: {text}")));
         let opened =
             clustered.iter().map(|index| (index, false)).chain(walked.iter().map(|index| (index, true)));
         for at in 0..views.len() {
             let of_namespace: Vec<_> = opened.clone().filter(|(index, _)| index.view == at).collect();
-            explain_namespace(&scope, at, &of_namespace, &mut lines);
+            explain_namespace(&scope, at, &of_namespace, &mut lines)?;
         }
     }
     Ok(lines.join("\n") + "\n")
 }
 
-fn explain_cost(scope: &SearchScope<'_>, cost: &SearchCost, pool: &GpuPool) -> String {
-    let load = pool.queries_per_core();
-    let verdict = pool.policy().filter(|_| scope.resolved.can_use_gpu()).map(|policy| {
-        match cost.is_hard(load, policy.hard_query_ms) {
-            true => {
-                format!(
-                    "; hard: at peak hours they run on the GPU pool, for {} at most",
-                    Money::for_time(cost.worker_time_max(), policy.price_per_hour)
-                )
-            }
-            false => format!("; not hard: the threshold for the GPU pool is {} ms", policy.hard_query_ms),
-        }
-    });
-    format!(
-        "  scans of indexed vectors take about {:.2} ms on the CPU{}",
-        cost.cpu_ms(load),
-        verdict.unwrap_or_default()
-    )
+fn explain_cost(scope: &SearchScope<'_>, cost: SearchCost, model: Duration, pool: &GpuPool) -> String {
+    let budget = pool.budget(&scope.context.manifest).filter(|_| scope.resolved.can_use_gpu());
+    let (cpu, verdict) = budget
+        .and_then(|budget| pool.explain(&budget, cost.class, model, cost.elements))
+        .map_or((model, String::new()), |(cpu, verdict)| (cpu, format!("; {verdict}")));
+    format!("  scans of indexed vectors take about {:.2} ms on the CPU{verdict}", cpu.as_secs_f64() * 1e3)
 }
 
 fn explain_namespace(
@@ -87,23 +76,26 @@ fn explain_namespace(
     at: usize,
     indexes: &[(&FilteredIndex<'_>, bool)],
     lines: &mut Vec<String>,
-) {
-    let (view, rows) = (&scope.views[at], scope.selection.namespaces[at]);
-    let matches = |chunks: Vec<_>| -> u64 {
+) -> Result<(), ReadError> {
+    let view = &scope.views[at];
+    let selection = scope.selection;
+    let matches = |chunks: Vec<_>| -> Result<u64, ReadError> {
         let count = |(chunk, rows): (_, u64)| {
-            scope.selection.offsets(at, chunk).map_or(0, |offsets| rows.min(offsets.count().into()))
+            let offsets = selection.offsets_in_range(view, at, chunk)?;
+            Ok(offsets.map_or(0, |offsets| rows.min(offsets.count().into())))
         };
         chunks.into_iter().map(count).sum()
     };
-    let left = match rows {
+    let left = match selection.namespaces[at] {
         SelectedRows::None => {
-            return lines.push(format!(
+            lines.push(format!(
                 "  namespace {}: no such field, or ruled out by the query: no work",
                 view.name()
             ));
+            return Ok(());
         }
-        SelectedRows::Some => matches(view.chunks_outside(&scope.resolved.field, |_| false)).to_string(),
-        SelectedRows::All => "all".to_owned(),
+        SelectedRows::All if selection.range == TimeRange::ALL => "all".to_owned(),
+        _ => matches(view.chunks_outside(&scope.resolved.field, |_| false))?.to_string(),
     };
     lines.push(format!("  namespace {}: the filter leaves {left} rows", view.name()));
     for (of, uses_graph) in indexes {
@@ -121,6 +113,7 @@ fn explain_namespace(
     }
     let scanned = matches(view.chunks_outside(&scope.resolved.field, |record| {
         indexes.iter().any(|(index, _)| index.opened.record.id == record.id)
-    }));
+    }))?;
     lines.push(format!("    {scanned} rows without a usable index: those with a vector are scanned"));
+    Ok(())
 }

@@ -5,7 +5,8 @@ use super::request::ResolvedVectorQuery;
 use super::selection::{SelectedRows, Selection};
 use crate::view::{FieldIndex, FieldIndexes, NamespaceView, ViewContext};
 use futures::stream::{self, StreamExt, TryStreamExt};
-use siltstone_core::VectorIndexId;
+use siltstone_core::{RowAddress, VectorIndexId};
+use siltstone_query::TimeRange;
 use siltstone_runtime::read::{OpenedIndex, ReadError};
 use siltstone_runtime::usage::StageTimer;
 use siltstone_vector::clustered::IndexSummary;
@@ -41,6 +42,8 @@ pub(super) struct FilteredIndex<'i> {
     pub(super) filter: Option<Vec<u64>>,
     /// For each label, whether it passes the filter.
     pub(super) labels: Option<Vec<bool>>,
+    /// Whether its rows must also be tested against the selection's time range.
+    pub(super) is_timed: bool,
 }
 
 /// What the steps of a search have found so far.
@@ -49,14 +52,6 @@ pub(super) struct SearchProgress {
     /// The indexes whose rows need no scan.
     pub(super) searched: Vec<VectorIndexId>,
     pub(super) degraded: Vec<String>,
-    pub(super) used_gpu: bool,
-}
-
-impl SearchProgress {
-    pub(super) fn remove_searched(&mut self, indexes: &mut Vec<FilteredIndex<'_>>) {
-        self.searched.sort_unstable();
-        indexes.retain(|index| self.searched.binary_search(&index.shared.id).is_err());
-    }
 }
 
 impl SearchScope<'_> {
@@ -65,13 +60,16 @@ impl SearchScope<'_> {
             rows: NeighbourCollector::new(self.resolved, self.limit),
             searched: Vec::new(),
             degraded: Vec::new(),
-            used_gpu: false,
         }
     }
 
     /// Returns the indexes that may have a match.
     pub(super) fn matching<'i>(&self, all: &'i FieldIndexes) -> Vec<&'i FieldIndex> {
-        all.indexes.iter().filter(|index| self.selection.touches(index.view, &index.record)).collect()
+        let mut matching = Vec::with_capacity(all.indexes.len());
+        matching.extend(
+            all.indexes.iter().filter(|index| self.selection.touches(&self.views[index.view], index)),
+        );
+        matching
     }
 
     /// Opens indexes. A damaged one is left out, with a message.
@@ -107,41 +105,46 @@ impl SearchScope<'_> {
             }
         }
         let mut filtered = Vec::with_capacity(indexes.len());
-        filtered.extend(indexes.iter().filter_map(|index| self.filtered(index)));
+        for index in indexes {
+            filtered.extend(self.filtered(index)?);
+        }
         timer.finish(0);
         Ok(filtered)
     }
 
-    fn filtered<'i>(&self, index: &'i FieldIndex) -> Option<FilteredIndex<'i>> {
-        let (opened, summary) = index.opened.get()?;
+    fn filtered<'i>(&self, index: &'i FieldIndex) -> Result<Option<FilteredIndex<'i>>, ReadError> {
+        let Some((opened, summary)) = index.opened.get() else { return Ok(None) };
+        let Self { selection, views, .. } = *self;
         let FieldIndex { view, namespace_rows, .. } = *index;
-        let deleted = self.selection.deleted(view).map_or(0, |deleted| deleted.rows());
+        let deleted = selection.deleted(view).map_or(0, |deleted| deleted.rows());
+        let has_bitmaps = selection.namespaces[view] != SelectedRows::All;
+        let is_timed = !has_bitmaps
+            && selection.range != TimeRange::ALL
+            && !selection.range.covers(views[view].index_bounds(index));
         let needs_bitmap =
-            self.selection.namespaces[view] != SelectedRows::All || deleted * DELETED_SHARE > namespace_rows;
-        let bitmap =
-            || self.selection.index_bitmap(view, &opened.addresses, |rows| opened.visible_rows(rows));
-        let labels = self
-            .selection
+            has_bitmaps || deleted * DELETED_SHARE > namespace_rows || is_timed && summary.times().is_none();
+        let filter = if needs_bitmap { selection.index_bitmap(views, index, opened)? } else { None };
+        let labels = selection
             .deployments(view)
             .and_then(|test| Some(opened.index.labels()?.names().iter().map(|name| test(name)).collect()));
-        let filter = needs_bitmap.then(bitmap).flatten();
-        Some(FilteredIndex { view, shared: index, filter, labels, opened, summary })
+        let is_timed = is_timed && !needs_bitmap;
+        Ok(Some(FilteredIndex { view, shared: index, filter, labels, is_timed, opened, summary }))
     }
 
     /// Returns one bit for each row of an index that passes the whole filter and is not deleted, or `None` if
     /// all do.
-    pub(super) fn exact_bitmap(&self, index: &FilteredIndex<'_>) -> Option<Vec<u64>> {
-        let FilteredIndex { view, opened, labels, .. } = index;
-        let words = self.selection.index_bitmap(*view, &opened.addresses, |rows| opened.visible_rows(rows));
+    pub(super) fn exact_bitmap(&self, index: &FilteredIndex<'_>) -> Result<Option<Vec<u64>>, ReadError> {
+        let FilteredIndex { shared, opened, labels, .. } = index;
+        let words = self.selection.index_bitmap(self.views, shared, opened)?;
         let Some((selected, labels)) = labels.as_ref().zip(opened.index.labels()) else {
-            return words;
+            return Ok(words);
         };
         let mut exact = vec![0; (opened.record.vectors as usize).div_ceil(64)];
         for row in (0..opened.record.vectors).filter(|row| labels.is_selected(selected, *row)) {
             exact[row as usize / 64] |= 1 << (row % 64);
         }
         exact.iter_mut().zip(words.into_iter().flatten()).for_each(|(word, other)| *word &= other);
-        Some(exact)
+        Ok(Some(exact))
     }
 
     /// Computes the distances of rows of indexes.
@@ -149,26 +152,43 @@ impl SearchScope<'_> {
         &self,
         rows: impl Iterator<Item = (&'i FilteredIndex<'i>, u32)>,
     ) -> Result<Vec<Neighbour>, ReadError> {
-        let (target, timer) = (&self.resolved.target, StageTimer::start("vector scores"));
-        let (mut scored, mut waiting) = (Vec::with_capacity(rows.size_hint().0), Vec::new());
-        let mut vector = Vec::new();
         // A separate loop, so that its cache misses overlap.
         let rows: Vec<_> = rows.map(|(index, row)| (index, index.opened.addresses.get(row))).collect();
-        for (index, address) in rows {
-            let address = address.ok_or_else(|| index.opened.mismatch())?;
-            match self.views[index.view].try_indexed_vector(address, &self.resolved.field, &mut vector) {
+        let located = rows
+            .iter()
+            .map(|(index, address)| Ok((index.view, address.ok_or_else(|| index.opened.mismatch())?)));
+        self.score_addresses(&located.collect::<Result<Vec<_>, ReadError>>()?, &|at| {
+            rows[at].0.opened.mismatch()
+        })
+    }
+
+    /// Computes the distances of sealed rows, each with the position of its namespace. `lacks_vector` returns
+    /// the error for the row at a position.
+    pub(super) fn score_addresses(
+        &self,
+        rows: &[(usize, RowAddress)],
+        lacks_vector: &dyn Fn(usize) -> ReadError,
+    ) -> Result<Vec<Neighbour>, ReadError> {
+        let target = &self.resolved.target;
+        let timer = StageTimer::start("vector scores");
+        let mut scored = Vec::with_capacity(rows.len());
+        let mut waiting = Vec::new();
+        let mut vector = Vec::new();
+        for (at, &(view, address)) in rows.iter().enumerate() {
+            match self.views[view].try_indexed_vector(address, &self.resolved.field, &mut vector) {
                 Some(()) if vector.len() == target.values().len() => {
-                    scored.push(Neighbour { distance: target.distance(&vector), view: index.view, address });
+                    scored.push(Neighbour { distance: target.distance(&vector), view, address });
                 }
-                _ => waiting.push((index, address)),
+                _ => waiting.push(at),
             }
         }
-        let score = |(index, address): (&'i FilteredIndex<'i>, _)| async move {
-            let vector = self.views[index.view].indexed_vector(address, &self.resolved.field).await?;
+        let score = |at: usize| async move {
+            let (view, address) = rows[at];
+            let vector = self.views[view].indexed_vector(address, &self.resolved.field).await?;
             let vector = vector
                 .filter(|vector| vector.len() == target.values().len())
-                .ok_or_else(|| index.opened.mismatch())?;
-            Ok(Neighbour { distance: target.distance(&vector), view: index.view, address })
+                .ok_or_else(|| lacks_vector(at))?;
+            Ok(Neighbour { distance: target.distance(&vector), view, address })
         };
         if !waiting.is_empty() {
             let reads = stream::iter(waiting).map(score).buffer_unordered(CONCURRENT_VECTORS);

@@ -1,8 +1,7 @@
-//! Searches indexes in this process: on the GPU pool if that is worthwhile, and otherwise on the CPU.
+//! Searches indexes on the CPU of this process.
 
 use super::indexes::{SearchProgress, SearchScope};
-use super::{clustered, routing, row_graph};
-use crate::gpu::GpuPool;
+use super::{clustered, row_graph};
 use crate::view::FieldIndex;
 use siltstone_runtime::read::ReadError;
 
@@ -10,21 +9,20 @@ use siltstone_runtime::read::ReadError;
 pub(super) fn search(
     scope: &SearchScope<'_>,
     indexes: &[&FieldIndex],
-    pool: &GpuPool,
     progress: &mut SearchProgress,
 ) -> Result<(), ReadError> {
-    let Some(recall) = scope.resolved.recall else {
-        return routing::search_exactly(scope, indexes, pool, progress);
-    };
+    let Some(recall) = scope.resolved.recall else { return Ok(()) };
     let mut clustered = scope.open(indexes, &mut progress.degraded)?;
+    let mut walked = Vec::new();
     for index in &clustered {
         if let Some(rows) = row_graph::search(scope, index)? {
             rows.into_iter().for_each(|row| progress.rows.offer(row));
-            progress.searched.push(index.shared.id);
+            walked.push(index.shared.id);
         }
     }
-    progress.remove_searched(&mut clustered);
-    routing::search_approximately(scope, &mut clustered, pool, progress)?;
+    walked.sort_unstable();
+    clustered.retain(|index| walked.binary_search(&index.shared.id).is_err());
+    progress.searched.extend(walked);
     while !clustered.is_empty() {
         match clustered::search(scope, &clustered, recall) {
             Ok(None) => break,

@@ -8,7 +8,6 @@ use super::request::{ResolvedVectorQuery, VectorSearchMode};
 use super::selection::Selection;
 use super::target::VectorTarget;
 use crate::executor::{PlacedTask, QueryError, RemoteCalls, ScatteredWork};
-use crate::gpu::GpuPool;
 use crate::view::{FieldIndex, NamespaceView, Placement, ViewContext, Views};
 use bytes::Bytes;
 use rustc_hash::FxHashSet;
@@ -56,7 +55,6 @@ struct PartResponse {
     /// The sender scans the rows of the other indexes.
     searched: Vec<VectorIndexId>,
     degraded: Vec<String>,
-    used_gpu: bool,
     reads: ReadCounts,
 }
 
@@ -67,7 +65,6 @@ struct ScatteredSearch {
     resolved: Arc<ResolvedVectorQuery>,
     selection: Arc<Selection>,
     limit: usize,
-    pool: GpuPool,
 }
 
 #[derive(Clone)]
@@ -83,7 +80,6 @@ type NamespaceIndex = (Arc<NamespaceManifest>, Arc<VectorIndexRecord>);
 pub(super) fn search(
     scope: &SearchScope<'_>,
     indexes: Vec<&FieldIndex>,
-    pool: &GpuPool,
     progress: &mut SearchProgress,
 ) -> Result<(), QueryError> {
     let context = scope.context;
@@ -93,7 +89,7 @@ pub(super) fn search(
             && !scope.selection.has_deployments()
     };
     let Some(placement) = context.placement().filter(|_| is_spread()) else {
-        return Ok(local::search(scope, &indexes, pool, progress)?);
+        return Ok(local::search(scope, &indexes, progress)?);
     };
     let (mut here, mut remote) = (Vec::new(), Vec::new());
     for index in indexes {
@@ -107,25 +103,23 @@ pub(super) fn search(
         }
     }
     if remote.is_empty() {
-        return Ok(local::search(scope, &here, pool, progress)?);
+        return Ok(local::search(scope, &here, progress)?);
     }
     let work = ScatteredSearch {
         context: Arc::clone(&scope.views[0].context),
         resolved: Arc::new(scope.resolved.clone()),
         selection: Arc::new(scope.selection.clone()),
         limit: scope.limit,
-        pool: pool.clone(),
     };
     let parts = leave_worker(|| {
         let calls = RemoteCalls::start(work, Arc::clone(placement), remote);
-        local::search(scope, &here, pool, progress)?;
+        local::search(scope, &here, progress)?;
         calls.wait(context)
     })?;
     for part in parts {
         part.rows.into_iter().for_each(|row| progress.rows.offer(row));
         progress.searched.extend(part.searched);
         progress.degraded.extend(part.degraded);
-        progress.used_gpu |= part.used_gpu;
     }
     Ok(())
 }
@@ -176,8 +170,7 @@ impl ScatteredWork for ScatteredSearch {
         let indexes: Vec<_> = tasks.iter().map(|task| task.index.clone()).collect();
         let views = open(&self.context.views, &self.context.manifest, &indexes);
         let selection = self.selection_of(tasks);
-        Ok(search_part(&views, &indexes, &self.resolved, &selection, self.limit, &self.pool)?
-            .in_view_of(tasks))
+        Ok(search_part(&views, &indexes, &self.resolved, &selection, self.limit)?.in_view_of(tasks))
     }
 }
 
@@ -223,36 +216,29 @@ fn search_part(
     resolved: &ResolvedVectorQuery,
     selection: &Selection,
     limit: usize,
-    pool: &GpuPool,
 ) -> Result<PartResponse, ReadError> {
     let scope = SearchScope { views, context: &views[0].context, resolved, selection, limit };
     let index_of =
         |(view, (namespace, record)): (usize, &NamespaceIndex)| FieldIndex::new(view, namespace, record);
     let indexes: Vec<_> = indexes.iter().enumerate().map(index_of).collect();
     let mut progress = scope.begin();
-    local::search(&scope, &Vec::from_iter(&indexes), pool, &mut progress)?;
-    let SearchProgress { rows, searched, degraded, used_gpu } = progress;
+    local::search(&scope, &Vec::from_iter(&indexes), &mut progress)?;
+    let SearchProgress { rows, searched, degraded } = progress;
     let searched = FxHashSet::from_iter(searched);
     Ok(PartResponse {
         rows: rows.finish(),
         searched: indexes.iter().map(|index| index.record.id).filter(|id| searched.contains(id)).collect(),
         degraded,
-        used_gpu,
         reads: WorkContext::current().reads(),
     })
 }
 
 /// Serves the parts of other members' vector searches.
-pub fn serve_vector_searches(views: &Views, cluster: &Cluster, pool: &GpuPool) {
-    serve_with(
-        cluster,
-        PeerMethod::VectorSearch,
-        &(views.clone(), pool.clone()),
-        |(views, pool), request| serve(views, pool, request),
-    );
+pub fn serve_vector_searches(views: &Views, cluster: &Cluster) {
+    serve_with(cluster, PeerMethod::VectorSearch, views, serve);
 }
 
-async fn serve(views: Views, pool: GpuPool, request: Bytes) -> Result<Bytes, PeerError> {
+async fn serve(views: Views, request: Bytes) -> Result<Bytes, PeerError> {
     let PartRequest { version, indexes, selection, vector, metric, distances, recall, way, limit } =
         decode(&request)?;
     let _ = timeout(VERSION_WAIT, views.metadata().wait_for(version)).await;
@@ -286,8 +272,7 @@ async fn serve(views: Views, pool: GpuPool, request: Bytes) -> Result<Bytes, Pee
         .collect();
     let part = async {
         let views = open(&views, &manifest, &indexes);
-        usage::spawn_blocking(move || search_part(&views, &indexes, &resolved, &selection, limit, &pool))
-            .await?
+        usage::spawn_blocking(move || search_part(&views, &indexes, &resolved, &selection, limit)).await?
     };
     let usage = views.placement().map(|placement| placement.usage.clone()).unwrap_or_default();
     encode(

@@ -75,7 +75,7 @@ impl ResolvedVectorQuery {
 
     /// The codes of GPU workers hold only directions.
     pub(super) fn can_use_gpu(&self) -> bool {
-        self.is_nearest() && self.target.metric() == Metric::Cosine
+        self.is_nearest() && self.target.metric() == Metric::Cosine && self.way != VectorSearchMode::Graph
     }
 
     /// The upper bound for an index, which rounds differently.
@@ -85,7 +85,7 @@ impl ResolvedVectorQuery {
 }
 
 /// The maximum difference between a cosine distance computed by an index and the exact one.
-pub(super) const ROUNDING: f32 = 1e-4;
+const ROUNDING: f32 = 1e-4;
 
 pub(super) fn with_rounding(distance: f32) -> f32 {
     distance + ROUNDING * distance.abs().max(1.0)

@@ -32,7 +32,7 @@ pub(super) fn plan(
     if slot.get().is_none() {
         return Ok(None);
     }
-    let filter = scope.exact_bitmap(index);
+    let filter = scope.exact_bitmap(index)?;
     let rows = index.opened.record.vectors;
     let passing = filter.as_ref().map_or(rows, |words| words.iter().map(|word| word.count_ones()).sum());
     Ok((is_requested || passing >= rows / PASSING_SHARE).then_some(GraphPlan { slot, filter }))

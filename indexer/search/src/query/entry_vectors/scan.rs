@@ -25,7 +25,7 @@ pub(super) fn exactly(
     mut visit: impl FnMut(Neighbour),
 ) -> Result<(), ReadError> {
     for (chunk, rows) in chunks {
-        let Some(mut offsets) = selection.offsets(at, chunk) else { continue };
+        let Some(mut offsets) = selection.offsets_in_range(view, at, chunk)? else { continue };
         if let Some(test) = selection.deployments(at) {
             offsets = intersection(&offsets, &view.sealed_offsets_of_deployments(chunk, &test)?);
         }
@@ -50,6 +50,9 @@ pub(super) fn live(
     let query = LazyCell::new(|| FlatQuery::new(target.values(), target.metric()));
     let mut bound = None;
     for chunk @ &LiveChunk { id, view: at, .. } in chunks {
+        if !selection.range.overlaps(chunk.bounds_ns) {
+            continue;
+        }
         if resolved.recall.is_none() {
             let chunks = vec![(id, chunk.rows.into())];
             exactly(&views[at], resolved, (selection, at), chunks, |row| rows.offer(row))?;
@@ -68,6 +71,9 @@ pub(super) fn live(
         if !offsets.is_empty() {
             let timer = StageTimer::start(STAGE);
             offsets = intersection(&offsets, &selected);
+            if !selection.range.covers(chunk.bounds_ns) {
+                offsets = intersection(&offsets, &views[at].offsets_within(id, selection.range)?);
+            }
             if let Some(test) = selection.deployments(at) {
                 for (_, excluded) in codes.deployments.iter().filter(|(name, _)| !test(name)) {
                     offsets = difference(&offsets, excluded);

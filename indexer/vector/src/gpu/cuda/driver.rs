@@ -7,12 +7,15 @@
 use crate::gpu::GpuError;
 use libloading::Library;
 use siltstone_core::with_causes;
-use std::ffi::{CStr, c_char, c_int, c_void};
+use std::ffi::{CStr, CString, c_char, c_int, c_void};
 use std::mem::ManuallyDrop;
-use std::ptr::{from_mut, null_mut};
+use std::ptr::null_mut;
 use std::rc::Rc;
 
 const CUDA_ERROR_OUT_OF_MEMORY: u32 = 2;
+/// By default, a thread spins while it waits for the device, and takes a whole core.
+const CU_CTX_SCHED_BLOCKING_SYNC: u32 = 4;
+const CU_DEVICE_ATTRIBUTE_COMPUTE_CAPABILITY: [u32; 2] = [75, 76];
 
 type Handle = *mut c_void;
 
@@ -34,30 +37,74 @@ const fn outcome(function: &'static str, code: u32) -> Result<(), GpuError> {
     }
 }
 
-/// The first device, with one kernel loaded.
+/// The first device.
 pub(super) struct Device {
     library: ManuallyDrop<Library>,
-    kernel: Handle,
+    number: c_int,
 }
 
 impl Device {
-    pub(super) fn open(driver: &str, ptx: &CStr, name: &CStr) -> Result<Rc<Self>, GpuError> {
-        let (mut device, mut context, mut module, mut kernel) = (0, null_mut(), null_mut(), null_mut());
+    pub(super) fn open(driver: &str) -> Result<Rc<Self>, GpuError> {
+        let mut number = 0;
+        let mut context = null_mut();
         // SAFETY: the library is a CUDA driver; the types are those of cuda.h; pointers refer to live
-        // variables and NUL-terminated strings.
+        // variables.
         unsafe {
             let library = ManuallyDrop::new(
                 Library::new(driver).map_err(|error| GpuError::Driver(with_causes(&error)))?,
             );
             call!(library, cuInit(0 => u32))?;
-            call!(library, cuDeviceGet(&raw mut device => *mut c_int, 0 => c_int))?;
-            call!(library, cuDevicePrimaryCtxRetain(&raw mut context => *mut Handle, device => c_int))?;
+            call!(library, cuDeviceGet(&raw mut number => *mut c_int, 0 => c_int))?;
+            call!(library, cuDevicePrimaryCtxSetFlags_v2(number => c_int, CU_CTX_SCHED_BLOCKING_SYNC => u32))?;
+            call!(library, cuDevicePrimaryCtxRetain(&raw mut context => *mut Handle, number => c_int))?;
             call!(library, cuCtxSetCurrent(context => Handle))?;
-            call!(library, cuModuleLoadData(&raw mut module => *mut Handle, ptx.as_ptr() => *const c_char))?;
-            call!(library, cuModuleGetFunction(&raw mut kernel => *mut Handle, module => Handle,
-                name.as_ptr() => *const c_char))?;
-            Ok(Rc::new(Self { library, kernel }))
+            Ok(Rc::new(Self { library, number }))
         }
+    }
+
+    /// Returns the compute capability, such as 75 for 7.5.
+    pub(super) fn capability(&self) -> Result<u32, GpuError> {
+        let mut capability = 0;
+        for attribute in CU_DEVICE_ATTRIBUTE_COMPUTE_CAPABILITY {
+            let mut digit = 0;
+            // SAFETY: the types are those of cuda.h, and the pointer is to a live variable.
+            unsafe {
+                call!(self.library,
+                    cuDeviceGetAttribute(&raw mut digit => *mut c_int, attribute => u32, self.number => c_int))
+            }?;
+            capability = 10 * capability + digit.unsigned_abs();
+        }
+        Ok(capability)
+    }
+
+    pub(super) fn memory_bytes(&self) -> Result<usize, GpuError> {
+        let mut bytes = 0;
+        // SAFETY: the types are those of cuda.h, and the pointer is to a live variable.
+        unsafe {
+            call!(self.library, cuDeviceTotalMem_v2(&raw mut bytes => *mut usize, self.number => c_int))
+        }?;
+        Ok(bytes)
+    }
+
+    /// Compiles PTX for the device, and returns some of its kernels.
+    pub(super) fn load<const N: usize>(
+        self: &Rc<Self>,
+        ptx: &str,
+        names: [&CStr; N],
+    ) -> Result<[Kernel; N], GpuError> {
+        let ptx = CString::new(ptx).expect("PTX is text");
+        let mut module = null_mut();
+        let mut functions = [null_mut(); N];
+        // SAFETY: the types are those of cuda.h; pointers refer to live variables and NUL-terminated strings.
+        unsafe {
+            call!(self.library,
+                cuModuleLoadData(&raw mut module => *mut Handle, ptx.as_ptr() => *const c_char))?;
+            for (function, name) in functions.iter_mut().zip(names) {
+                call!(self.library, cuModuleGetFunction(function => *mut Handle, module => Handle,
+                    name.as_ptr() => *const c_char))?;
+            }
+        }
+        Ok(functions.map(|function| Kernel { device: self.clone(), function }))
     }
 
     pub(super) fn allocate(self: &Rc<Self>, len: usize) -> Result<Buffer, GpuError> {
@@ -66,29 +113,31 @@ impl Device {
         unsafe { call!(self.library, cuMemAlloc_v2(&raw mut address => *mut u64, len.max(1) => usize)) }?;
         Ok(Buffer { device: self.clone(), address, len })
     }
+}
 
-    /// Launches the kernel. The next copy waits for it to finish.
+pub(super) struct Kernel {
+    device: Rc<Device>,
+    function: Handle,
+}
+
+impl Kernel {
+    /// Launches the kernel after the earlier ones. The next copy waits for it to finish.
     ///
     /// # Safety
-    /// The kernel's parameters must be these buffers followed by these numbers, and must keep its accesses
-    /// within the buffers.
+    /// `arguments` must be the bytes of the kernel's parameters, and keep its accesses within buffers.
     pub(super) unsafe fn launch(
         &self,
-        blocks: u32,
+        [columns, rows]: [u32; 2],
         threads: u32,
-        buffers: &[&Buffer],
-        numbers: &mut [u32],
+        arguments: &[&[u8]],
     ) -> Result<(), GpuError> {
-        let mut addresses: Vec<u64> = buffers.iter().map(|buffer| buffer.address).collect();
-        let mut arguments: Vec<Handle> =
-            addresses.iter_mut().map(|address| from_mut(address).cast()).collect();
-        arguments.extend(numbers.iter_mut().map(|number| from_mut(number).cast::<c_void>()));
+        let arguments = Vec::from_iter(arguments.iter().map(|bytes| bytes.as_ptr()));
         // SAFETY: the types are those of cuda.h, and the driver copies the arguments before it returns.
         unsafe {
-            call!(self.library, cuLaunchKernel(
-                self.kernel => Handle, blocks => u32, 1 => u32, 1 => u32, threads => u32, 1 => u32, 1 => u32,
-                0 => u32,
-                null_mut() => Handle, arguments.as_mut_ptr() => *mut Handle, null_mut() => *mut Handle
+            call!(self.device.library, cuLaunchKernel(
+                self.function => Handle, columns => u32, rows => u32, 1 => u32,
+                threads => u32, 1 => u32, 1 => u32, 0 => u32,
+                null_mut() => Handle, arguments.as_ptr() => *const *const u8, null_mut() => *mut Handle
             ))
         }
     }
@@ -102,33 +151,38 @@ pub(super) struct Buffer {
 }
 
 impl Buffer {
-    /// Copies bytes to the start of the buffer, growing it if necessary.
-    pub(super) fn write(&mut self, bytes: &[u8]) -> Result<(), GpuError> {
+    pub(super) const fn address(&self) -> u64 {
+        self.address
+    }
+
+    pub(super) const fn len(&self) -> usize {
+        self.len
+    }
+
+    pub(super) fn write(&self, offset: usize, bytes: &[u8]) -> Result<(), GpuError> {
+        assert!(offset + bytes.len() <= self.len, "write exceeds the buffer size");
         if bytes.is_empty() {
             return Ok(());
         }
-        if bytes.len() > self.len {
-            *self = self.device.allocate(bytes.len())?;
+        let target = self.address + offset as u64;
+        // SAFETY: the types are those of cuda.h, and both buffers hold at least this many bytes.
+        unsafe {
+            call!(self.device.library,
+                cuMemcpyHtoD_v2(target => u64, bytes.as_ptr() => *const u8, bytes.len() => usize))
+        }
+    }
+
+    /// Fills `bytes` from the start of the buffer.
+    pub(super) fn read(&self, bytes: &mut [u8]) -> Result<(), GpuError> {
+        assert!(bytes.len() <= self.len, "read exceeds the buffer size");
+        if bytes.is_empty() {
+            return Ok(());
         }
         // SAFETY: the types are those of cuda.h, and both buffers hold at least this many bytes.
         unsafe {
             call!(self.device.library,
-                cuMemcpyHtoD_v2(self.address => u64, bytes.as_ptr() => *const u8, bytes.len() => usize))
+                cuMemcpyDtoH_v2(bytes.as_mut_ptr() => *mut u8, self.address => u64, bytes.len() => usize))
         }
-    }
-
-    /// Reads the first `count` words.
-    pub(super) fn read(&self, count: usize) -> Result<Vec<u32>, GpuError> {
-        let (mut words, len) = (vec![0; count], count * size_of::<u32>());
-        assert!(len <= self.len, "read exceeds the buffer size");
-        if count > 0 {
-            // SAFETY: the types are those of cuda.h, and both buffers hold at least this many bytes.
-            unsafe {
-                call!(self.device.library,
-                    cuMemcpyDtoH_v2(words.as_mut_ptr() => *mut u32, self.address => u64, len => usize))
-            }?;
-        }
-        Ok(words)
     }
 }
 

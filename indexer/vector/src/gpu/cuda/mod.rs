@@ -1,210 +1,230 @@
-//! The CUDA backend. The kernel (`kernels/scan.cu`) only drops rows beyond each query's cutoff; the rest go
-//! through the same code as on the CPU.
-//!
-//! A table is searched in growing steps, and the cutoffs rise after each. This needs few launches and copies
-//! few rows off the device.
+//! The CUDA backend. A pass is one copy to the device, the launches of `cuda/scan.cu`, and a copy of the
+//! nearest rows back.
 
 mod driver;
+mod layout;
 
-use crate::gpu::{BATCH_QUERIES_MAX, Backend, GpuError};
-use crate::kernels::Lanes;
-use crate::{CodeTable, Cutoff, Shortlist};
-use driver::{Buffer, Device};
-use std::collections::VecDeque;
-use std::ffi::CString;
-use std::ops::Range;
+use super::backend::{Backend, Match};
+use super::codes::{Precision, RowTerms};
+use super::pass::{Pass, Stripe};
+use super::{CodedRows, GpuError, PartKey};
+use crate::codes::lanes;
+use crate::kernels::CODE_LANES;
+use driver::{Buffer, Device, Kernel};
+use layout::{DeviceBatch, DevicePart, DeviceQuery, QUERIES_MAX, SCAN_THREADS, TIGHTEN_THREADS};
+use rustc_hash::FxHashMap;
 use std::rc::Rc;
+use zerocopy::IntoBytes;
 
-const PTX: &str = include_str!("../../../cuda/scan.ptx");
+/// Devices before compute capability 8.0 have only a smaller 8-bit product.
+const PTX_75: &str = include_str!("../../../cuda/scan-75.ptx");
+const PTX_80: &str = include_str!("../../../cuda/scan-80.ptx");
 
-// These must match the kernel.
-const QUERY_GROUP: u32 = 16;
-const NO_FILTER: u32 = u32::MAX;
-const WORD_BYTES: usize = 16;
-const MATCH_WORDS: usize = 3;
+/// Each step reads 2^N times as many stripes as those before it, and so finds about as many matches for each
+/// wanted row.
+const STEP_GROWTH_BITS: u32 = 3;
 
-const BLOCK_THREADS: u32 = 256;
-/// All rows of the first step match, because there is no cutoff yet.
-const STEP_ROWS_MIN: u32 = 256;
-/// Keeps the match count of a full batch within 32 bits.
-const STEP_ROWS_MAX: u32 = 1 << 24;
-const STEP_GROWTH: u32 = 16;
-/// Larger than the smallest step can produce. A step that exceeds it is repeated with fewer rows.
-const MATCHES_MAX: u32 = 1 << 18;
+/// The matches and the inputs of a pass each get 1/N of the device's memory, up to these sizes.
+const BUFFER_SHARE: usize = 64;
+const MATCHES_MAX: usize = 1 << 18;
+const INPUT_BYTES_MAX: usize = 128 << 20;
 
-/// Searches on an NVIDIA GPU, and caches as many tables on it as fit.
-pub struct CudaBackend {
+/// A search may return 1/N of the matches that it has room for.
+const RESULT_SHARE: u32 = 8;
+
+const REFINE_BLOCKS: u32 = 32;
+const REFINE_THREADS: u32 = 128;
+const GATHER_THREADS: u32 = 128;
+
+/// Searches on an NVIDIA GPU.
+pub(super) struct CudaBackend {
     device: Rc<Device>,
-    /// In LRU order, most recently used last.
-    tables: VecDeque<Table>,
-    query_codes: Buffer,
-    queries: Buffer,
-    filters: Buffer,
-    match_count: Buffer,
+    scan: Kernel,
+    refine: Kernel,
+    tighten: Kernel,
+    gather: Kernel,
+    /// Each with the offsets of its arrays.
+    parts: FxHashMap<PartKey, (Buffer, DevicePart)>,
+    /// Allocated first, so that a full device can still search.
+    inputs: Buffer,
     matches: Buffer,
-}
-
-struct Table {
-    key: u64,
-    rows: u32,
-    words: u32,
-    codes: Buffer,
-    terms: Buffer,
+    results: Buffer,
+    /// For each search.
+    matches_max: u32,
 }
 
 impl CudaBackend {
-    /// Loads the driver library by name or path, and loads the kernel onto the first device.
-    pub fn open(driver: &str) -> Result<Self, GpuError> {
-        let device = Device::open(driver, &CString::new(PTX).expect("PTX is text"), c"scan")?;
+    pub(super) fn open(driver: &str, capability_max: u32) -> Result<Self, GpuError> {
+        let device = Device::open(driver)?;
+        let ptx = if device.capability()?.min(capability_max) >= 80 { PTX_80 } else { PTX_75 };
+        let [scan, refine, tighten, gather] =
+            device.load(ptx, [c"scan", c"refine", c"tighten", c"gather"])?;
+        let buffer_bytes = device.memory_bytes()? / BUFFER_SHARE;
+        let matches_max = MATCHES_MAX.min(buffer_bytes / QUERIES_MAX / size_of::<Match>());
+        let match_bytes = matches_max * QUERIES_MAX * size_of::<Match>();
         Ok(Self {
-            tables: VecDeque::new(),
-            query_codes: device.allocate(0)?,
-            queries: device.allocate(BATCH_QUERIES_MAX * size_of::<[u32; 4]>())?,
-            filters: device.allocate(0)?,
-            match_count: device.allocate(size_of::<u32>())?,
-            matches: device.allocate(MATCHES_MAX as usize * size_of::<[u32; MATCH_WORDS]>())?,
+            scan,
+            refine,
+            tighten,
+            gather,
+            parts: FxHashMap::default(),
+            inputs: device.allocate(buffer_bytes.min(INPUT_BYTES_MAX))?,
+            matches: device.allocate(match_bytes)?,
+            results: device.allocate(match_bytes / RESULT_SHARE as usize)?,
+            matches_max: matches_max as u32,
             device,
         })
     }
 
-    /// Retries an allocation, evicting the least recently used tables until it fits.
-    fn making_room<T>(&mut self, attempt: impl Fn(&mut Self) -> Result<T, GpuError>) -> Result<T, GpuError> {
-        loop {
-            match attempt(self) {
-                Err(GpuError::OutOfMemory) if self.tables.pop_front().is_some() => {}
-                outcome => return outcome,
-            }
-        }
+    const fn kept_max(&self) -> u32 {
+        self.matches_max / RESULT_SHARE
     }
 
-    fn upload(&mut self, bytes: &[u8]) -> Result<Buffer, GpuError> {
-        let mut buffer = self.making_room(|this| this.device.allocate(bytes.len()))?;
-        buffer.write(bytes)?;
-        Ok(buffer)
+    /// Copies the inputs of a pass to the device, except its queries, which come first. Returns the address
+    /// of the stripes too.
+    fn upload(&mut self, pass: &Pass<'_>, stripes: &[Stripe]) -> Result<(DeviceBatch, u64), GpuError> {
+        let dimension = pass.searches[0].query.dimension;
+        let mut bytes = vec![0; QUERIES_MAX * size_of::<DeviceQuery>()];
+        let mut append = |more: &[u8]| {
+            // A warp's loads then do not straddle cache lines.
+            let start = bytes.len().next_multiple_of(128);
+            bytes.resize(start, 0);
+            bytes.extend_from_slice(more);
+            start as u64
+        };
+        let vectors =
+            Vec::from_iter(pass.searches.iter().map(|search| search.query.unit.as_slice())).concat();
+        let parts = pass.parts.iter().map(|key| &self.parts[key]);
+        let parts = Vec::from_iter(parts.map(|(buffer, offsets)| offsets.at(buffer.address())));
+        let offsets = [
+            layout::query_operands(pass.searches, lanes(dimension)).as_bytes(),
+            vectors.as_bytes(),
+            parts.as_bytes(),
+            pass.selections.as_bytes(),
+            pass.filters.as_bytes(),
+            stripes.as_bytes(),
+        ]
+        .map(&mut append);
+        if bytes.len() > self.inputs.len() {
+            self.inputs = self.device.allocate(bytes.len())?;
+        }
+        self.inputs.write(0, &bytes)?;
+        let queries = self.inputs.address();
+        let [query_codes, query_vectors, parts, selections, filters, stripes] =
+            offsets.map(|offset| queries + offset);
+        let Precision { step_error, sum_error } = Precision::of(dimension);
+        let batch = DeviceBatch {
+            queries,
+            query_codes,
+            query_vectors,
+            parts,
+            selections,
+            filters,
+            matches: self.matches.address(),
+            matches_max: self.matches_max,
+            query_count: pass.searches.len() as u32,
+            words: (lanes(dimension) * CODE_LANES / 16) as u32,
+            step_error,
+            sum_error,
+            padding: 0,
+        };
+        Ok((batch, stripes))
     }
 
-    fn upload_table(&mut self, key: u64, table: CodeTable<'_>) -> Result<Table, GpuError> {
-        let (rows, count) = (table.rows(), words(table.codes(0)).count());
-        let mut codes = vec![[0; WORD_BYTES]; rows as usize * count];
-        for row in 0..rows {
-            words(table.codes(row))
-                .enumerate()
-                .for_each(|(at, word)| codes[at * rows as usize + row as usize] = word);
-        }
-        let terms: Vec<u8> =
-            (0..rows).flat_map(|row| table.scale_and_error(row)).flat_map(f32::to_ne_bytes).collect();
-        Ok(Table {
-            key,
-            rows,
-            words: count as u32,
-            codes: self.upload(codes.as_flattened())?,
-            terms: self.upload(&terms)?,
-        })
-    }
-
-    /// Uploads a batch and returns the offset of each query's filter.
-    fn upload_batch(&mut self, resident: &Table, queries: &[Shortlist]) -> Result<Vec<u32>, GpuError> {
-        if queries.iter().any(|query| words(query.codes()).count() != resident.words as usize) {
-            return Err(GpuError::Batch("a query's dimension differs from the table's"));
-        }
-        let (mut filters, mut starts) = (Vec::new(), vec![NO_FILTER; queries.len()]);
-        for (query, start) in queries.iter().zip(&mut starts) {
-            if let Some(bits) = query.filter() {
-                *start = filters.len() as u32;
-                let end = start
-                    .checked_add(resident.rows.div_ceil(8))
-                    .ok_or(GpuError::Batch("the filters exceed 4 GiB"))?;
-                filters.extend_from_slice(bits);
-                filters.resize(end as usize, 0);
-            }
-        }
-        let codes: Vec<u8> = queries.iter().flat_map(|query| words(query.codes())).flatten().collect();
-        self.making_room(|this| this.query_codes.write(&codes).and_then(|()| this.filters.write(&filters)))?;
-        Ok(starts)
-    }
-
-    fn search_batch(
+    /// Runs all steps, and replaces `queries` with their final states.
+    fn run_steps(
         &mut self,
-        resident: &Table,
-        table: CodeTable<'_>,
-        queries: &mut [Shortlist],
+        batch: &DeviceBatch,
+        mut stripes: u64,
+        steps: &[Vec<Stripe>],
+        queries: &mut [DeviceQuery],
     ) -> Result<(), GpuError> {
-        let filter_starts = self.upload_batch(resident, queries)?;
-        let (mut start, mut step, mut growth) = (0, STEP_ROWS_MIN, STEP_GROWTH);
-        while start < resident.rows {
-            let rows = start..resident.rows.min(start + step);
-            let count = self.launch(resident, queries, &filter_starts, &rows)?;
-            if count > MATCHES_MAX {
-                if step == STEP_ROWS_MIN {
-                    return Err(GpuError::Batch("the device returned more rows than it was given"));
-                }
-                (step, growth) = (STEP_ROWS_MIN.max(rows.len() as u32 / 4), 2);
-                continue;
+        self.inputs.write(0, queries.as_bytes())?;
+        let count = batch.query_count;
+        let batch = batch.as_bytes();
+        let results = [batch, &self.results.address().to_ne_bytes(), &self.kept_max().to_ne_bytes()];
+        // SAFETY: these are the parameters and block sizes of the kernels. `upload` wrote every array of the
+        // batch, `Pass::plan` keeps stripes and filters within their parts, and the table admits at most
+        // `QUERIES_MAX` searches, each with room for its matches and results.
+        unsafe {
+            for step in steps {
+                self.scan.launch([step.len() as u32, 1], SCAN_THREADS, &[batch, stripes.as_bytes()])?;
+                self.refine.launch([REFINE_BLOCKS, count], REFINE_THREADS, &[batch])?;
+                self.tighten.launch([count, 1], TIGHTEN_THREADS, &[batch])?;
+                stripes += size_of_val(step.as_slice()) as u64;
             }
-            for [query, row, dot] in
-                self.matches.read(count as usize * MATCH_WORDS)?.as_chunks::<MATCH_WORDS>().0
-            {
-                let query = queries.get_mut(*query as usize).filter(|_| rows.contains(row));
-                query.ok_or(GpuError::Batch("the device returned a row outside the scanned range"))?.offer(
-                    table,
-                    *row,
-                    dot.cast_signed(),
-                );
-            }
-            (start, step) = (rows.end, STEP_ROWS_MAX.min(step * growth));
+            self.gather.launch([count, 1], GATHER_THREADS, &results)?;
         }
-        Ok(())
-    }
-
-    /// Runs the kernel and returns the number of matches.
-    fn launch(
-        &mut self,
-        resident: &Table,
-        queries: &[Shortlist],
-        filter_starts: &[u32],
-        rows: &Range<u32>,
-    ) -> Result<u32, GpuError> {
-        let fields = queries.iter().zip(filter_starts).flat_map(|(query, filter)| {
-            let Cutoff { scale, error_factor, least } = query.cutoff();
-            [scale.to_bits(), error_factor.to_bits(), least.to_bits(), *filter]
-        });
-        self.queries.write(&fields.flat_map(u32::to_ne_bytes).collect::<Vec<_>>())?;
-        self.match_count.write(&0_u32.to_ne_bytes())?;
-        let count = queries.len() as u32;
-        let blocks = (rows.len() as u32).div_ceil(BLOCK_THREADS) * count.div_ceil(QUERY_GROUP);
-        let buffers = [
-            &resident.codes,
-            &resident.terms,
-            &self.query_codes,
-            &self.queries,
-            &self.filters,
-            &self.match_count,
-            &self.matches,
-        ];
-        let mut numbers = [resident.rows, resident.words, count, rows.start, rows.end, MATCHES_MAX];
-        // SAFETY: these are the parameters of `scan`. The rows are within the table, and `upload_batch` sized
-        // the codes and filters for it.
-        unsafe { self.device.launch(blocks, BLOCK_THREADS, &buffers, &mut numbers) }?;
-        Ok(self.match_count.read(1)?[0])
+        self.inputs.read(queries.as_mut_bytes())
     }
 }
 
 impl Backend for CudaBackend {
-    fn search(&mut self, key: u64, table: CodeTable<'_>, queries: &mut [Shortlist]) -> Result<(), GpuError> {
-        if table.rows() == 0 {
-            return Ok(());
+    fn searches_max(&self) -> usize {
+        QUERIES_MAX
+    }
+
+    fn allocate(&mut self, key: PartKey, rows: u32, dimension: usize) -> Result<(), GpuError> {
+        let (offsets, bytes) = DevicePart::offsets(rows, dimension);
+        self.parts.insert(key, (self.device.allocate(bytes)?, offsets));
+        Ok(())
+    }
+
+    fn write_rows(&mut self, key: PartKey, first_row: u32, rows: &CodedRows) -> Result<(), GpuError> {
+        let (buffer, offsets) = &self.parts[&key];
+        let code_bytes = lanes(rows.dimension) * CODE_LANES;
+        let arrays = [
+            (offsets.high, code_bytes, rows.high.as_bytes()),
+            (offsets.low, code_bytes, rows.low.as_bytes()),
+            (offsets.times, size_of::<i64>(), rows.times.as_bytes()),
+            (offsets.terms, size_of::<RowTerms>(), rows.terms.as_bytes()),
+        ];
+        arrays.into_iter().try_for_each(|(start, row_bytes, bytes)| {
+            buffer.write(start as usize + first_row as usize * row_bytes, bytes)
+        })
+    }
+
+    fn write_visible(&mut self, key: PartKey, words: &[u64]) -> Result<(), GpuError> {
+        let (buffer, offsets) = &self.parts[&key];
+        buffer.write(offsets.visible as usize, words.as_bytes())
+    }
+
+    fn free(&mut self, key: PartKey) {
+        self.parts.remove(&key);
+    }
+
+    fn run(&mut self, pass: &Pass<'_>) -> Result<Vec<Option<Vec<Match>>>, GpuError> {
+        let steps = steps_of(&pass.stripes);
+        let (batch, stripes) = self.upload(pass, &steps.concat())?;
+        let searches = pass.searches.iter();
+        let mut queries =
+            Vec::from_iter(searches.clone().map(|search| DeviceQuery::new(search, search.first_radius())));
+        self.run_steps(&batch, stripes, &steps, &mut queries)?;
+        let kept_max = self.kept_max();
+        // The matches that fitted have shrunk the radius, so a second pass finds fewer, unless they are ties.
+        if queries.iter().any(|query| query.has_overflowed != 0 && query.kept <= kept_max) {
+            for (query, search) in queries.iter_mut().zip(searches) {
+                *query = DeviceQuery::new(search, query.radius);
+            }
+            self.run_steps(&batch, stripes, &steps, &mut queries)?;
         }
-        let known =
-            self.tables.iter().position(|known| known.key == key).and_then(|at| self.tables.remove(at));
-        let resident = known.map_or_else(|| self.upload_table(key, table), Ok)?;
-        let outcome = queries
-            .chunks_mut(BATCH_QUERIES_MAX)
-            .try_for_each(|batch| self.search_batch(&resident, table, batch));
-        self.tables.push_back(resident);
-        outcome
+        let gathered = |query: &DeviceQuery| if query.kept <= kept_max { query.kept as usize } else { 0 };
+        let mut matches = vec![Match::default(); queries.iter().map(gathered).sum()];
+        self.results.read(matches.as_mut_bytes())?;
+        let mut matches = matches.into_iter();
+        let of_query = |query: &DeviceQuery| {
+            let own = matches.by_ref().take(gathered(query)).collect();
+            (query.has_overflowed == 0 && query.kept <= kept_max).then_some(own)
+        };
+        Ok(queries.iter().map(of_query).collect())
     }
 }
 
-fn words(codes: &[Lanes]) -> impl Iterator<Item = [u8; WORD_BYTES]> {
-    codes.iter().flat_map(|lanes| lanes.0.as_chunks::<WORD_BYTES>().0).map(|word| word.map(i8::cast_unsigned))
+/// Divides stripes into steps. Each is spread evenly, so it samples every large namespace and time range.
+fn steps_of(stripes: &[Stripe]) -> Vec<Vec<Stripe>> {
+    let mut steps = vec![Vec::new(); (usize::BITS / STEP_GROWTH_BITS) as usize + 1];
+    for (number, stripe) in (1_usize..).zip(stripes) {
+        steps[(number.trailing_zeros() / STEP_GROWTH_BITS) as usize].push(*stripe);
+    }
+    steps.into_iter().rev().filter(|step| !step.is_empty()).collect()
 }
