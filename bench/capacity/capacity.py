@@ -2,8 +2,8 @@
 """Measures the reference load on one server and on a small cluster, and projects the size and cost of a large
 one. docs/capacity.md explains the model.
 
-`measure` and `cluster` need Linux and numpy; SILTSTONE_PROGRAM names the binary. `plan` needs only what they
-printed.
+`measure`, `cluster` and `gpu` need Linux and numpy, and `gpu` also PyTorch; SILTSTONE_PROGRAM names the
+binary. `plan` needs only what they printed.
 """
 
 import argparse
@@ -21,13 +21,30 @@ sys.path[:0] = [str(HERE.parent / "scaling"), str(HERE.parent / "peers")]
 os.environ["OMP_NUM_THREADS"] = os.environ["OPENBLAS_NUM_THREADS"] = "1"
 
 
+def exit_after(seconds: int) -> None:
+    for number in (signal.SIGALRM, signal.SIGTERM):
+        signal.signal(number, lambda *_: sys.exit("the run was stopped, or took longer than --timeout-s"))
+    signal.alarm(seconds)
+
+
+def run_gpu(options: argparse.Namespace) -> None:
+    from gpu import failures_of, measure_gpu
+
+    exit_after(options.timeout_s)
+    measured: dict[str, Any] = {}
+    try:
+        measure_gpu(options, measured)
+    finally:
+        print(json.dumps(measured, indent=1))
+    if failures := list(failures_of(measured)):
+        sys.exit("\n".join(failures))
+
+
 def run_measure(options: argparse.Namespace) -> None:
     from cluster import measure_cluster
     from measure import failures_of, measure
 
-    for number in (signal.SIGALRM, signal.SIGTERM):
-        signal.signal(number, lambda *_: sys.exit("the run was stopped, or took longer than --timeout-s"))
-    signal.alarm(options.timeout_s)
+    exit_after(options.timeout_s)
     measured = (measure_cluster if options.is_cluster else measure)(options)
     print(json.dumps(measured, indent=1))
     if not options.is_cluster and (failures := list(failures_of(measured))):
@@ -52,6 +69,7 @@ def add_measure_command(commands: Any, name: str, shards: int, step_s: int) -> a
     command.add_argument(
         "--data", type=Path, default=shared / "data", help="the directory with the real vectors"
     )
+    command.add_argument("--scratch", type=Path, help="a directory for temporary files, such as a tmpfs")
     command.add_argument("--shards", type=int, default=shards)
     command.add_argument("--namespaces", type=int, default=500)
     command.add_argument("--seed", type=int, default=1)
@@ -66,6 +84,14 @@ def main() -> None:
     command = add_measure_command(commands, "cluster", 3_000_000, 20)
     command.add_argument("--cores", type=float, default=0.5, help="the CPU limit of each indexer")
     command.add_argument("--memory", default="5GiB", help="the memory limit of each indexer")
+    command = add_measure_command(commands, "gpu", 42_000_000, 3)
+    command.set_defaults(run=run_gpu)
+    command.add_argument("--batches", type=Path, required=True, help="the example gpu_batches")
+    command.add_argument("--tests", type=Path, help="the integration tests of siltstone-vector, to run first")
+    command.add_argument("--kernel-only", action="store_true", help="start no server")
+    command.add_argument("--device", choices=["cuda", "cpu"], default="cuda", help="cpu tries the script")
+    command.add_argument("--memory", default="32GiB", help="the limit of the indexer and of the worker")
+    command.add_argument("--exact-rate", type=int, default=5_000, help="the first rate of exact searches")
     command = add_measure_command(commands, "measure", 42_000_000, 5)
     command.add_argument(
         "--memory",

@@ -11,7 +11,7 @@ import sys
 import tempfile
 import threading
 import time
-from collections.abc import Generator, Iterator
+from collections.abc import Callable, Generator, Iterator
 from concurrent.futures import Future, ProcessPoolExecutor, ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager
 from functools import cache, partial
@@ -83,23 +83,31 @@ def children_cpu_s() -> float:
     return sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2])
 
 
-def import_namespace(options: argparse.Namespace, address: str, namespace: int) -> tuple[list[Floats], float]:
-    """Returns the best cosines of every query in this namespace, and the CPU time of the import client."""
-    world, all_queries = world_of(options.data, options.shards, options.namespaces, options.seed)
-    bests, before = [no_results(queries) for queries in all_queries], children_cpu_s()
+def import_tables(
+    options: argparse.Namespace, address: str, namespace: int, visit: Callable[[Shards], None]
+) -> None:
+    """Imports a namespace, and passes each block in its final version to `visit`."""
+    world, _ = world_of(options.data, options.shards, options.namespaces, options.seed)
     with (
-        tempfile.TemporaryDirectory(dir=options.work) as tables,
-        tempfile.TemporaryDirectory(dir=options.work) as updates,
+        tempfile.TemporaryDirectory(dir=options.scratch or options.work) as tables,
+        tempfile.TemporaryDirectory(dir=options.scratch or options.work) as updates,
     ):
         for number in range(world.blocks(namespace)):
             block = world.block(namespace, number)
             for directory, shards in zip((tables, updates), versions_of(block), strict=True):
                 if len(shards.vectors):
                     write_table(Path(directory, f"{namespace:03}-{number:04}"), shards)
-            add_block(block, all_queries, bests)
+            visit(block)
         run("import", "shards", tables, "--strict", "--server", address)
         if os.listdir(updates):
             run("import", "shards", updates, "--replace", "--strict", "--server", address)
+
+
+def import_namespace(options: argparse.Namespace, address: str, namespace: int) -> tuple[list[Floats], float]:
+    """Returns the best cosines of every query in this namespace, and the CPU time of the import client."""
+    _, all_queries = world_of(options.data, options.shards, options.namespaces, options.seed)
+    bests, before = [no_results(queries) for queries in all_queries], children_cpu_s()
+    import_tables(options, address, namespace, lambda block: add_block(block, all_queries, bests))
     return bests, children_cpu_s() - before
 
 
@@ -214,7 +222,7 @@ def recall_of(server: Indexer, reads: list[Read], truth: list[list[float]]) -> d
         best = [cosine for cosine in best if cosine > -2]
         return (np.sum(found >= best[0] - TOLERANCE) / len(best) if best else 1.0), is_wrong
 
-    with ThreadPoolExecutor(3) as pool:
+    with ThreadPoolExecutor((os.cpu_count() or 1) + 1) as pool:
         recalls, wrong = np.array(list(pool.map(check, reads, truth))).T
     return {"recall": recalls.mean(), "share_below_7_of_10": (recalls < 0.7).mean(), "wrong": wrong.sum()}
 
@@ -323,7 +331,7 @@ def wait_for_pattern_check(server: Indexer) -> None:
 
 def unseen_reads(world: World, seconds: int, is_mixed_only: bool = False) -> dict[str, list[Read]]:
     """Returns the queries of each load, and of the mixed one. No shard is a query twice."""
-    unseen = islice(world.shard_queries(1 << 30), SHARD_QUERIES, None)
+    unseen = world.shard_queries(1 << 30, first=SHARD_QUERIES)
 
     def reads(workload: Workload, rate: float) -> list[Read]:
         shards = list(islice(unseen, round(rate / 2 * seconds * LINES_PER_REQUEST)))

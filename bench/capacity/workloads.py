@@ -33,7 +33,7 @@ class Workload:
 
 
 WORKLOADS = [
-    Workload("shards, one namespace", "shard", 0.99, 1400, 0.50),
+    Workload("shards, one namespace", "shard", 0.99, 1400, 0.48),
     Workload("shards, own deployment", "shard", 0.99, 1100, 0.10, deployment=0),
     Workload("shards, other deployment", "shard", 0.99, 1100, 0.05, deployment=1),
     Workload("shards, one day", "shard", 0.99, 1100, 0.10, days=1),
@@ -43,7 +43,7 @@ WORKLOADS = [
     Workload("questions, one namespace", "question", 0.97, 400, 0.05),
     Workload("questions, all namespaces", "question", 0.95, 40, 0.01, is_global=True),
     Workload("shards, 29 days", "shard", 0.99, 1100, 0, days=29),
-    Workload("shards, all namespaces, one day", "shard", 0.98, 100, 0, is_global=True, days=1),
+    Workload("shards, all namespaces, one day", "shard", 0.98, 200, 0.02, is_global=True, days=1),
 ]
 
 MIXED = "the mixed load"

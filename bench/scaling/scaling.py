@@ -116,7 +116,7 @@ def metadata_group(folder: Path, address: str) -> Iterator[None]:
 
 @contextmanager
 def indexer(
-    folder: Path, name: str, group: str, *flags: object, cgroup: Path | None = None
+    folder: Path, name: str, group: str, *flags: object, cgroup: Path | None = None, memory: str = "2GiB"
 ) -> Iterator[Indexer]:
     places = [
         "--data",
@@ -130,7 +130,7 @@ def indexer(
         "--listen-metrics",
         ANY_PORT,
     ]
-    with serving("indexer", *places, "--memory", "2GiB", *flags, cgroup=cgroup) as (pid, ready):
+    with serving("indexer", *places, "--memory", memory, *flags, cgroup=cgroup) as (pid, ready):
         addresses = dict(word.split("=") for word in ready.split() if "=" in word)
         yield Indexer(pid, addresses["grpc"], addresses["metrics"])
 
