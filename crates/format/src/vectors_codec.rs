@@ -51,7 +51,7 @@ impl PatternVectors {
         match version {
             StorageVersion::V1 => self.encode_v1(),
             StorageVersion::V2 => self.encode_rows::<16>(VERSION_2),
-            StorageVersion::V3 => self.encode_rows::<6>(VERSION_3),
+            StorageVersion::V3 | StorageVersion::V4 => self.encode_rows::<6>(VERSION_3),
         }
     }
 

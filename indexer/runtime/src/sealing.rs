@@ -44,7 +44,7 @@ pub const fn definition_version(version: StorageVersion) -> u32 {
     match version {
         StorageVersion::V1 => 2,
         StorageVersion::V2 => 3,
-        StorageVersion::V3 => 4,
+        StorageVersion::V3 | StorageVersion::V4 => 4,
     }
 }
 const _: () = assert!(ANALYZER_VERSION == 2, "a new analyzer version needs a new index version");

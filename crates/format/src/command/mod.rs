@@ -39,8 +39,8 @@ use siltstone_core::{
 };
 
 /// The newest command version that this binary reads. 1: all up to `CommitIndexes`; 2: `PutSetting`,
-/// `RaiseVersion`; 3: `CommitExpiry`; 4: storage version 2; 5: storage version 3.
-pub const COMMAND_VERSION: u16 = 5;
+/// `RaiseVersion`; 3: `CommitExpiry`; 4: storage version 2; 5 and 6: storage versions 3 and 4.
+pub const COMMAND_VERSION: u16 = 6;
 
 /// The newest command version that the leader enables without a request. Indexers also read the log, so each
 /// later version belongs to a [`StorageVersion`](crate::manifest::StorageVersion), which an indexer requests

@@ -21,13 +21,15 @@ pub enum StorageVersion {
     V2 = 2,
     /// Segment 4, pack 4, pattern vectors 3 and vector index 3.
     V3 = 3,
+    /// The objects of version 3, and version 2 of settings.
+    V4 = 4,
 }
 
 impl StorageVersion {
     /// The newest version that this binary supports.
-    pub const NEWEST: Self = Self::V3;
+    pub const NEWEST: Self = Self::V4;
 
-    const ALL: [Self; 3] = [Self::V1, Self::V2, Self::V3];
+    const ALL: [Self; 4] = [Self::V1, Self::V2, Self::V3, Self::V4];
 
     /// The number in snapshots, logs and metrics.
     #[must_use]
@@ -79,8 +81,8 @@ mod tests {
             (COMMAND_VERSION, Some(&StorageVersion::NEWEST))
         );
         assert_eq!(
-            [0, 3, 4, 5].map(StorageVersion::enabled_by),
-            [StorageVersion::V1, StorageVersion::V1, StorageVersion::V2, StorageVersion::V3]
+            [0, 3, 4, 5, 6].map(|version| StorageVersion::enabled_by(version).number()),
+            [1, 1, 2, 3, 4]
         );
     }
 

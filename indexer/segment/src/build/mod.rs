@@ -70,7 +70,7 @@ impl SegmentBuilder {
             version: match version {
                 StorageVersion::V1 => WHOLE_VERSION,
                 StorageVersion::V2 => POSITIONS_VERSION,
-                StorageVersion::V3 => VERSION,
+                StorageVersion::V3 | StorageVersion::V4 => VERSION,
             },
             chunks: Vec::new(),
             ids: Vec::new(),
