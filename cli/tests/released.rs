@@ -20,6 +20,7 @@ mod http;
 mod rebuild;
 mod record;
 mod routes;
+mod rules;
 mod stable;
 mod steps;
 mod surface;
@@ -60,7 +61,7 @@ async fn released_http_routes_and_metrics_are_unchanged() {
 }
 
 #[test]
-fn recordings_contain_the_formats_of_storage_version_2() {
+fn recordings_contain_the_formats_of_their_release() {
     let releases: Vec<_> = releases().into_iter().filter(|release| has_storage_version_2(release)).collect();
     assert!(!releases.is_empty(), "no release with storage version 2 is recorded");
     releases.iter().for_each(|release| features::assert_formats(release));
@@ -106,6 +107,20 @@ async fn metadata_members_restart_on_their_directories() {
 async fn a_lost_metadata_group_is_recovered_from_a_backup_or_a_member() {
     for release in releases() {
         checks::lost_group_recovers(&Binary::current(), &release).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_newest_state_is_restored_from_the_archived_log() {
+    for release in releases().iter().filter(|release| fixtures::has_storage_version_3(release)) {
+        checks::newest_state_restores(&Binary::current(), release).await;
+    }
+}
+
+#[test]
+fn a_data_directory_is_backed_up_before_its_storage_version_is_raised() {
+    for release in releases() {
+        checks::upgrade_is_backed_up(&Binary::current(), &release);
     }
 }
 

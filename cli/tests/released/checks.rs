@@ -6,8 +6,9 @@ use super::calls::{self, TIMEOUT};
 use super::data;
 use super::descriptors::Descriptors;
 use super::features;
-use super::fixtures::{has_storage_version_2, read_text, unpack, write_json};
+use super::fixtures::{has_storage_version_2, has_storage_version_3, read_text, unpack, write_json};
 use super::group::{Group, METRICS_ADDRESS, MachineLock, address};
+use super::rules;
 use super::stable::NEW;
 use super::steps::{self, Target, differences};
 use super::surface;
@@ -194,6 +195,26 @@ pub async fn data_directory_reopens(binary: &Binary, release: &Path) {
     if has_storage_version_2(release) {
         features::assert_stored(binary, dir, &server);
     }
+    if has_storage_version_3(release) {
+        rules::assert_stored(binary, dir, &server).await;
+    }
+}
+
+/// The backup has all entries once it replaces the metadata directory.
+pub fn upgrade_is_backed_up(binary: &Binary, release: &Path) {
+    let dir = unpack(release, "data");
+    let dir = dir.path();
+    binary.dev(dir, &[]).kill();
+    let listed = binary.ok(dir, "", &["metadata", "backups", "--store", "data/objects", "--json"]);
+    let backup: Value = serde_json::from_str(&listed).unwrap();
+    std::fs::remove_dir_all(dir.join("data/metadata")).unwrap();
+    let restore = format!(
+        "metadata restore --store data/objects --backup {} --id 1 --address 127.0.0.1:7401 \
+         --data data/metadata --yes",
+        backup["name"].as_str().unwrap()
+    );
+    binary.ok(dir, "", &Vec::from_iter(restore.split(' ')));
+    assert_entries(binary, dir, &binary.dev(dir, &[]), |_| true);
 }
 
 /// The numbers, checksums and command names in a line of `metadata dump`, without the words around them.
@@ -271,6 +292,19 @@ pub async fn lost_group_recovers(binary: &Binary, release: &Path) {
     }
 }
 
+/// The archived log has the entries that were written after the last published snapshot.
+pub async fn newest_state_restores(binary: &Binary, release: &Path) {
+    let dir = unpack(release, "group-of-3");
+    let dir = dir.path();
+    let lock = MachineLock::group();
+    let restore = "metadata restore --store store --newest --id 4 --address 127.77.1.4:7401 --data m4 --yes";
+    binary.ok(dir, "", &Vec::from_iter(restore.split(' ')));
+    let group = Group::start(binary, dir, &[4], &[], &lock);
+    let server = group.dev(&[]);
+    assert_entries(binary, dir, &server, |_| true);
+    rules::assert_stored(binary, dir, &server).await;
+}
+
 /// Files imported by the release are not imported twice, and a file that has grown is resumed. The first
 /// release recognized files by content; later ones store a read position for each path.
 pub fn imports_resume(binary: &Binary, release: &Path) {
@@ -324,6 +358,7 @@ pub async fn all(binary: &Binary, release: &Path) {
     group_restarts(binary, release, &[1]).await;
     group_restarts(binary, release, &[1, 2, 3]).await;
     lost_group_recovers(binary, release).await;
+    newest_state_restores(binary, release).await;
     imports_resume(binary, release);
     http_routes_and_metrics(binary, release).await;
     member_metrics(binary, release);

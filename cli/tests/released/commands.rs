@@ -206,6 +206,13 @@ fn queries(ids: &RecordedIds) -> Vec<Step> {
         search -n tickets 'near:"money back"' --collapse group --wait-vectors -o json
         write-limit list -o json
         delete status -n removed -o json
+        ingest-rule list -n guarded -o json
+        ingest-rule create tried -n guarded served --drop --dry-run -o json
+        alert list -o json
+        alert test failures -n guarded --since 2026-01-07T00:00Z --until 2026-01-07T00:10Z -o json
+        search -n tickets '| extract "took=<took_ms>ms" | eval twice = amount * 2 | sort number | limit 2 | fields took_ms, twice' -o json
+        search -n tickets '| dedup region | rename region as area | fields area, number' -o json
+        search -n tickets '| top region' -o json
         convert-rules rules.yaml --datasource logs
         "#
     );
@@ -387,6 +394,10 @@ fn administration() -> Vec<Step> {
         index create empty -n nowhere --text title:analyzer=keyword --stemming german -o json
         index update prose --stemming none -o json
         index drop fields -o json
+        ingest-rule create cards -n tickets --mask card -o json
+        ingest-rule delete cards -n tickets
+        alert create late -n tickets parcel --every 5m -o json
+        alert delete late -n tickets
     ";
     let settle = Step::call("/siltstone.v1.Admin/Settle", &SettleRequest {});
     let after_backfill = "

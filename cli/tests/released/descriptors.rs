@@ -4,7 +4,7 @@
 use super::stable;
 use prost_reflect::prost::Message;
 use prost_reflect::prost_types::{FileDescriptorProto, FileDescriptorSet};
-use prost_reflect::{DescriptorPool, DynamicMessage, MessageDescriptor, Value as Field};
+use prost_reflect::{DescriptorPool, DynamicMessage, MapKey, MessageDescriptor, Value as Field};
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
 use tonic::transport::Channel;
@@ -77,7 +77,10 @@ fn json_of_field(field: &prost_reflect::FieldDescriptor, value: &Field) -> Value
                 .map(|value| value.name().to_owned());
             name.map_or_else(|| json!(number), Value::String)
         }
-        Field::Map(_) => panic!("map fields are not supported: {}", field.full_name()),
+        Field::Map(map) => {
+            let text = |key: &MapKey| key.as_str().expect("all maps have text keys").to_owned();
+            map.iter().map(|(key, value)| (text(key), json_of_field(field, value))).collect()
+        }
     }
 }
 

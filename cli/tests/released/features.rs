@@ -9,7 +9,7 @@ use super::calls;
 use super::checks::settle;
 use super::commands::{line, non_empty_lines};
 use super::data::ARCHIVE_ROWS;
-use super::fixtures::{read_text, unpack};
+use super::fixtures::{has_storage_version_3, read_text, unpack};
 use super::group::Group;
 use super::http::Exchange;
 use crate::support::Process;
@@ -84,25 +84,25 @@ pub fn ticket(number: i64, revision: i64) -> LogEntry {
     }
 }
 
-async fn write(server: &Process, entries: impl IntoIterator<Item = LogEntry>) {
+pub async fn write(server: &Process, entries: impl IntoIterator<Item = LogEntry>) {
     let request = WriteRequest { entries: Vec::from_iter(entries), flush: true, ..WriteRequest::default() };
     let mut ingest = IngestClient::new(calls::connect(server.address("grpc=")).await);
     assert_eq!(ingest.write(request).await.unwrap().into_inner().refused, 0);
 }
 
-fn run(binary: &Binary, dir: &Path, server: &Process, command: &str) -> String {
+pub fn run(binary: &Binary, dir: &Path, server: &Process, command: &str) -> String {
     let args = line(command).command;
     binary.ok(dir, server.address("grpc="), &args.iter().map(String::as_str).collect::<Vec<_>>())
 }
 
 /// Runs a command and parses its lines of JSON.
-fn query(binary: &Binary, dir: &Path, server: &Process, command: &str) -> Vec<Value> {
+pub fn query(binary: &Binary, dir: &Path, server: &Process, command: &str) -> Vec<Value> {
     let printed = run(binary, dir, server, &format!("{command} -o json"));
     printed.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
 }
 
 /// The values of some keys in each object, as a sorted array of arrays.
-fn project<'a>(objects: impl IntoIterator<Item = &'a Value>, keys: &[&str]) -> Value {
+pub fn project<'a>(objects: impl IntoIterator<Item = &'a Value>, keys: &[&str]) -> Value {
     let row = |object: &Value| keys.iter().map(|key| object[key].clone()).collect::<Value>();
     let mut rows: Vec<Value> = objects.into_iter().map(row).collect();
     rows.sort_by_key(Value::to_string);
@@ -231,6 +231,17 @@ const HEADERS: [(&str, &[u8]); 7] = [
     ("namespace owner 1", b"SLno\x01\0"),
 ];
 
+/// The same for storage version 3, which replaces the first three.
+const HEADERS_3: [(&str, &[u8]); 7] = [
+    ("segment 4", b"SLTSEGMT\x04\0\0\0"),
+    ("pattern vectors 3", b"SLpv\x03\0"),
+    ("vector index 3", b"SLTVECTR\x03\0\0\0"),
+    ("command 5", b"SLcm\x05\0"),
+    ("alert rule 1", b"SLar\x01\0"),
+    ("ingest rules 1", b"SLir\x01\0"),
+    ("archived log 1", b"SLal\x01\0"),
+];
+
 /// The commands of version 4 that `metadata dump` names.
 const COMMANDS: [&str; 8] = [
     "commit_sealed_batch",
@@ -252,7 +263,7 @@ fn find_formats(path: &Path, found: &mut BTreeSet<String>) {
     }
     let bytes = std::fs::read(path).unwrap();
     for at in (0..bytes.len()).filter(|at| bytes[*at] == b'S') {
-        let headers = HEADERS.iter().filter(|(_, header)| bytes[at..].starts_with(header));
+        let headers = HEADERS.iter().chain(&HEADERS_3).filter(|(_, header)| bytes[at..].starts_with(header));
         found.extend(headers.map(|(name, _)| (*name).to_owned()));
     }
     // A pack has no header. It ends with the length of its footer, which starts with the version.
@@ -264,14 +275,21 @@ fn find_formats(path: &Path, found: &mut BTreeSet<String>) {
     }
 }
 
-/// Asserts that the archives of a release contain the formats and commands of storage version 2.
+/// Asserts that the archives of a release contain the formats and commands of its storage version.
 pub fn assert_formats(release: &Path) {
+    let (headers, pack) = match has_storage_version_3(release) {
+        true => ([&HEADERS[3..], &HEADERS_3].concat(), "pack 4"),
+        false => (HEADERS.to_vec(), "pack 3"),
+    };
     for name in ["data", "group-of-1", "group-of-3"] {
         let (dir, mut found) = (unpack(release, name), BTreeSet::new());
         find_formats(dir.path(), &mut found);
-        for format in HEADERS.iter().map(|(format, _)| *format).chain(["pack 3"]) {
-            let needs_group = format == "namespace owner 1";
-            assert!(found.contains(format) || (needs_group && name == "data"), "{name} has no {format}");
+        for format in headers.iter().map(|(format, _)| *format).chain([pack]) {
+            let needs_group = ["namespace owner 1", "archived log 1"].contains(&format);
+            // The raise is the only command of version 5, and a snapshot may replace it.
+            let is_optional =
+                (needs_group && name == "data") || (format == "command 5" && name != "group-of-1");
+            assert!(found.contains(format) || is_optional, "{name} has no {format}");
         }
         if name == "group-of-1" {
             // A restart applies only the commands after the last snapshot.

@@ -26,6 +26,11 @@ pub fn has_storage_version_2(release: &Path) -> bool {
     !is_first(release) && !release.ends_with("475c973")
 }
 
+/// Whether a recording must have the rules in `rules.rs`, and an archived log.
+pub fn has_storage_version_3(release: &Path) -> bool {
+    has_storage_version_2(release) && !release.ends_with("38cc4de5")
+}
+
 /// The releases whose recordings must include HTTP routes, metrics, CRDs and Helm values.
 pub fn releases_after_first() -> Vec<PathBuf> {
     let later: Vec<PathBuf> = releases().into_iter().filter(|release| !is_first(release)).collect();

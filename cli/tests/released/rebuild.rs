@@ -5,7 +5,7 @@ use super::binary::Binary;
 use super::calls::{self, TIMEOUT};
 use super::checks::settle;
 use super::descriptors::unhex;
-use super::fixtures::unpack;
+use super::fixtures::{has_storage_version_3, unpack};
 use super::http;
 use crate::support::Process;
 use crate::support::{count, rows, wait_until};
@@ -194,7 +194,7 @@ pub async fn matches_fresh_import(binary: &Binary, release: &Path) {
         }
     }
     rebuild.await.unwrap();
-    assert!(merge_commits(&server) > 0, "the segments of {release:?} were not rebuilt");
+    assert_eq!(merge_commits(&server) > 0, !has_storage_version_3(release), "the rebuild of {release:?}");
     for (query, expected) in queries.iter().zip(&expected) {
         assert_eq!(&searcher.find(query).await, expected, "{query} after the rebuild");
     }

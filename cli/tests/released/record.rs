@@ -12,6 +12,7 @@ use super::features::{self, DISTANT_PURGE};
 use super::fixtures::{pack, releases_dir, unpack, write_json};
 use super::group::{Group, METRICS_ADDRESS, MachineLock, address};
 use super::routes;
+use super::rules;
 use super::stable::RECORDED_POOL;
 use super::steps::{Step, Target};
 use super::surface;
@@ -26,6 +27,9 @@ use tempfile::TempDir;
 
 /// Low enough that the recording contains both a snapshot and log entries after it.
 const SNAPSHOT: [&str; 2] = ["--snapshot-entries", "20"];
+
+/// The leader archives its log within five seconds.
+const ARCHIVE_DELAY: Duration = Duration::from_secs(10);
 
 fn import(binary: &Binary, dir: &Path, server: &Process, files: &[&str]) -> String {
     let mut token = String::new();
@@ -107,6 +111,7 @@ async fn make_data(binary: &Binary, release: &Path) -> RecordedIds {
         settle(&server).await;
     }
     apply_retention(binary, dir, &server).await;
+    rules::store(binary, dir, &server).await;
     features::store_purged(binary, dir, &server).await;
     ok(&["delete", "status", "--wait"]);
     features::store_unpurged(binary, dir, &server).await;
@@ -170,6 +175,7 @@ async fn make_group(binary: &Binary, release: &Path, ids: &[u64]) {
     settle(&server).await;
     binary.ok(dir, &group.addresses(), &["metadata", "snapshot"]);
     apply_retention(binary, dir, &server).await;
+    rules::store(binary, dir, &server).await;
     features::store_purged(binary, dir, &server).await;
     features::store_unpurged(binary, dir, &server).await;
     features::store_owner(&group, &server).await;
@@ -189,6 +195,7 @@ async fn make_group(binary: &Binary, release: &Path, ids: &[u64]) {
     );
     // Every member must have the whole log, because a test recovers the group from one of them.
     group.wait();
+    tokio::time::sleep(ARCHIVE_DELAY).await;
     group.kill();
     for id in ids {
         let dump = binary.ok(dir, "", &["metadata", "dump", "--data", &format!("m{id}")]);
