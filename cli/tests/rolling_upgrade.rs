@@ -111,7 +111,7 @@ impl Cluster {
         drop(old);
         let new = Server::spawn(
             self.command(binary, self.upgraded)
-                .args(["--upgrade-wait-ms", &UPGRADE_WAIT.as_millis().to_string()]),
+                .args(["--upgrade-delay", &format!("{}ms", UPGRADE_WAIT.as_millis())]),
         );
         self.indexers.insert(self.upgraded, new);
         self.upgraded += 1;

@@ -23,6 +23,7 @@ mod process;
 mod report;
 mod startup_wait;
 mod unknown;
+mod upgrade;
 
 pub use config::{ConfigError, NodeConfig, NodeParts};
 pub use error::{FatalNodeError, NodeError};

@@ -9,7 +9,7 @@ use crate::{FatalNodeError, NodeConfig, NodeError, NodeParts, Roles};
 use siltstone_core::Clock;
 use siltstone_disk::create_dir_durable;
 use siltstone_metadata_client::remote::RemoteMetadata;
-use siltstone_metadata_publish::{OwnerError, claim_first, fresh_incarnation};
+use siltstone_metadata_publish::{OwnerError, claim_for, fresh_incarnation};
 use siltstone_raft::{BlockingMode, MetadataNode, NoPeers, NodeParts as MemberParts};
 use siltstone_runtime::cluster::PeerPort;
 use siltstone_store::{ObjectStore, ObjectStoreConfig, StoreError, StoreMetrics, StoreOptions};
@@ -123,22 +123,30 @@ impl Node {
         peers: Option<PeerPort>,
         cache: Option<CacheDirectory>,
         roles: Roles,
-        config: IndexerConfig,
+        mut config: IndexerConfig,
         group: &NodeMetadataGroup,
         store: Arc<dyn ObjectStore>,
         clock: Arc<dyn Clock>,
     ) -> Result<Indexer, NodeError> {
         let metadata = group.client();
-        claim_first(store.as_ref(), metadata.incarnation(), clock.now_ms()).await.map_err(|error| match (
-            group, error,
-        ) {
-            (NodeMetadataGroup::Remote(remote), source @ OwnerError::OtherOwner { .. }) => {
-                NodeError::GroupOwner { source, members: remote.addresses().join(",") }
+        claim_for(store.as_ref(), &metadata.manifest(), clock.now_ms()).await.map_err(|error| {
+            match (group, error) {
+                (NodeMetadataGroup::Remote(remote), source @ OwnerError::OtherOwner { .. }) => {
+                    NodeError::GroupOwner { source, members: remote.addresses().join(",") }
+                }
+                (_, error) => error.into(),
             }
-            (_, error) => error.into(),
         })?;
         // Check before the indexer begins new epochs, which could be confused with the lost ones.
         let unknown = unknown::lost(store.as_ref(), metadata.as_ref()).await?;
+        let version = metadata.manifest().storage_version();
+        if matches!(group, NodeMetadataGroup::Own(_))
+            && version < config.upgrade.version_max
+            && let Err(error) = crate::upgrade::back_up(store.clone(), metadata.clone(), clock.clone()).await
+        {
+            tracing::warn!(%error, "the storage version is not raised, because its backup failed");
+            config.upgrade.version_max = version;
+        }
         let indexer = Indexer::start_with_peers(peers, cache, roles, config, store, metadata, clock).await?;
         if let Some(key) = unknown {
             indexer.problems().record_permanent(&unknown::message(&key));

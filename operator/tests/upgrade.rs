@@ -19,7 +19,7 @@ const OLD_COMMIT: &str = "SILTSTONE_OLD_COMMIT";
 /// The binary of the release.
 const OLD_PROGRAM: &str = "SILTSTONE_OLD_PROGRAM";
 
-/// The storage version is raised five minutes after the last indexer is upgraded.
+/// The storage version is raised `SILTSTONE_UPGRADE_DELAY` after the last indexer is upgraded.
 const RAISE_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// Runs the upgrade after the release has served for `before`, and returns the number of steps.
@@ -52,7 +52,8 @@ pub(crate) async fn run(nodes: &Nodes, before: Duration) -> Result<usize> {
 
     let since = Instant::now();
     let log_level = json!({"name": "RUST_LOG", "value": "warn,openraft=off,siltstone_jobs=info"});
-    quickstart.patch(&json!({"version": NEW, "indexers": {"podTemplate": {"env": [log_level]}}}))?;
+    let delay = json!({"name": "SILTSTONE_UPGRADE_DELAY", "value": "5m"});
+    quickstart.patch(&json!({"version": NEW, "indexers": {"podTemplate": {"env": [log_level, delay]}}}))?;
     quickstart.settled(3, NEW).await?;
     oracle.works().await?;
     reporter.report(&format!("all pods have the new image: {}", oracle.stopped(since)));

@@ -135,6 +135,11 @@ pub(crate) struct PortArgs {
     #[arg(long, env = "SILTSTONE_PURGE_DEADLINE", value_name = "DURATION",
         value_parser = super::limits::parse_duration)]
     pub purge_deadline: Option<std::time::Duration>,
+    /// How long all indexers must have been upgraded before the storage version is raised, which ends the
+    /// time in which you can roll back. A standalone process does not wait. Default: 24h.
+    #[arg(long, env = "SILTSTONE_UPGRADE_DELAY", value_name = "DURATION",
+        value_parser = super::limits::parse_duration)]
+    pub upgrade_delay: Option<std::time::Duration>,
     /// Namespace for OTLP, Loki and Elasticsearch records that have no valid one, such as node logs. Default:
     /// they are rejected.
     #[arg(long, env = "SILTSTONE_DEFAULT_NAMESPACE", value_name = "NS", value_parser = namespace_name)]
@@ -191,6 +196,7 @@ impl Default for PortArgs {
             cache_bytes: None,
             vector_layout: IndexLayout::default(),
             purge_deadline: None,
+            upgrade_delay: None,
             default_namespace: None,
             tenant_namespaces: false,
             tokens: None,
@@ -251,9 +257,6 @@ pub(crate) struct TuningArgs {
     /// Interval between garbage collection rounds. When set, every round lists the store.
     #[arg(long, hide = true, value_name = "MS")]
     pub gc_round_ms: Option<u64>,
-    /// How long all indexers must support a newer storage version before it is enabled.
-    #[arg(long, hide = true, value_name = "MS")]
-    pub upgrade_wait_ms: Option<u64>,
     /// Timeout for a small object store request, after which the store is considered unavailable.
     #[arg(long, hide = true, value_name = "MS", value_parser = clap::value_parser!(u64).range(1..=3_600_000))]
     pub store_answer_ms_max: Option<u64>,

@@ -86,6 +86,7 @@ fn peers(ports: &PortArgs, tls: &TlsArgs) -> PeerConfig {
 /// Adjusts a configuration to the available memory and disk cache size.
 pub(super) fn fitted(mut node: NodeConfig, ports: &PortArgs) -> NodeConfig {
     node.indexer.cache.bytes_max = ports.cache_bytes.unwrap_or(node.indexer.cache.bytes_max);
+    node.indexer.upgrade.delay = ports.upgrade_delay.unwrap_or(node.indexer.upgrade.delay);
     node.indexer.view.vector_layout = ports.vector_layout;
     node.indexer.purge.deadline_ms =
         ports.purge_deadline.map(|deadline| i64::try_from(deadline.as_millis()).unwrap_or(i64::MAX));
@@ -124,7 +125,6 @@ pub(super) fn tuned(mut config: NodeConfig, tuning: &TuningArgs) -> NodeConfig {
     set(&mut indexer.gc.keep_ms_min, tuning.gc_keep_ms_min);
     set(&mut indexer.gc.round_ms, tuning.gc_round_ms);
     set(&mut indexer.gc.rounds_per_list, tuning.gc_round_ms.map(|_| 1));
-    set(&mut indexer.upgrade.wait_ms, tuning.upgrade_wait_ms);
     set(&mut indexer.ingest.writer.retry_policy.unknown_outcome_ms_max, tuning.group_patience_ms);
     set(&mut indexer.retry_policy.unknown_outcome_ms_max, tuning.group_patience_ms);
     set(&mut config.group_ready_ms_max, tuning.group_patience_ms);

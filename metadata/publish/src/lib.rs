@@ -23,8 +23,8 @@ pub use backup::{BackupError, adopt_backups, backups_of, remove_backup, request_
 pub use copy::{BackupCopy, CopyError, CopyStats};
 pub use load::{BackupInfo, BackupSize, LoadError, RootKey, list_backups, load_backup, newest_change};
 pub use owner::{
-    OwnerError, StoreClaim, StoreOwner, check_claimed, check_owner, claim_after, claim_first, claim_next,
-    find_owner, fresh_incarnation, lives,
+    OwnerError, StoreClaim, StoreOwner, check_claimed, check_owner, claim_after, claim_first, claim_for,
+    claim_next, find_owner, fresh_incarnation, lives,
 };
 pub use publisher::{
     AppliedLog, Archiver, PUBLISHER_JOB, PublishConfig, PublishError, PublishMonitor, PublishState,

@@ -9,10 +9,12 @@ mod peer;
 mod roster;
 mod server;
 mod upgrade;
+mod upgrade_backup;
 
 pub use member::Member;
 pub use message::{PeerError, PeerMethod, decode, encode};
 pub use upgrade::{StorageUpgrade, UpgradeConfig};
+pub use upgrade_backup::back_up_for_upgrade;
 
 use crate::retry_policy::RetryPolicy;
 use crate::roles::{Role, Roles};

@@ -1,5 +1,5 @@
-//! Raises the storage version once every indexer reports that it supports it. The metadata leader then checks
-//! its own members.
+//! Raises the storage version once every indexer reports that it supports it, and the metadata is backed up.
+//! The metadata leader then checks its own members.
 //!
 //! Until the raise, a member reports its version by holding a job epoch named `storage VERSION MEMBER`. Older
 //! binaries ignore that job and hold none themselves, so they block the raise whatever their roles. The check
@@ -7,10 +7,12 @@
 //! exits (SV-1).
 
 use super::member::{Member, members_of};
+use super::upgrade_backup::{back_up_for_upgrade, backups, has_older_data, remove_expired};
 use siltstone_core::Epoch;
 use siltstone_format::command::CommandBody;
 use siltstone_format::manifest::{Manifest, StorageVersion};
 use siltstone_metadata_client::{ClientError, EpochKeeper, HeldEpoch, MetadataClient, MetadataClientExt};
+use siltstone_metadata_publish::{BackupError, PUBLISHER_JOB};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::task::JoinSet;
@@ -24,19 +26,23 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 /// The longest delay after a failed raise. Metadata members may be upgraded days after the indexers.
 const RETRY_DELAY_MAX: Duration = Duration::from_secs(60);
 
+/// The interval between checks for expired backups.
+const EXPIRY_INTERVAL: Duration = Duration::from_mins(10);
+
 /// When and how far the storage version is raised.
 #[derive(Clone, Copy, Debug)]
 pub struct UpgradeConfig {
     /// The version that this process reports and raises to. Tests lower it to keep writing older formats.
     pub version_max: StorageVersion,
-    /// How long all indexers must have supported the version, if the cluster has sealed data. An older
-    /// indexer that is restarting holds no lease, and Kubernetes delays a restart by up to five minutes.
-    pub wait_ms: u64,
+    /// How long all indexers must have supported the version, if the cluster has data. Until then, the upgrade
+    /// can be rolled back. An older indexer that is restarting holds no lease, so this must also cover the
+    /// five minutes by which Kubernetes may delay a restart.
+    pub delay: Duration,
 }
 
 impl Default for UpgradeConfig {
     fn default() -> Self {
-        Self { version_max: StorageVersion::NEWEST, wait_ms: 300_000 }
+        Self { version_max: StorageVersion::NEWEST, delay: Duration::from_hours(24) }
     }
 }
 
@@ -68,9 +74,7 @@ impl StorageUpgrade {
             Self { config, me, metadata, keeper, report: None, unblocked_at: None, status: String::new() };
         // A failure must not prevent startup. The background task retries and logs it.
         let _ = upgrade.raise_if_due().await;
-        if !upgrade.is_done() {
-            tasks.spawn(upgrade.run());
-        }
+        tasks.spawn(upgrade.run());
     }
 
     async fn run(mut self) {
@@ -78,7 +82,7 @@ impl StorageUpgrade {
         while !self.is_done() {
             delay = match self.step().await {
                 Ok(()) => CHECK_INTERVAL,
-                Err(error) if error.is_final() => return,
+                Err(BackupError::Metadata(error)) if error.is_final() => return,
                 Err(error) => {
                     self.log(error.to_string());
                     (delay * 2).min(RETRY_DELAY_MAX)
@@ -90,10 +94,16 @@ impl StorageUpgrade {
             // If this fails, the lease expires.
             let _ = self.metadata.fence_epoch(report.epoch()).await;
         }
+        while backups(&self.metadata.manifest()).next().is_some() {
+            // Another indexer may have removed it first. Any other failure is retried.
+            let _ = remove_expired(self.metadata.as_ref()).await;
+            sleep(EXPIRY_INTERVAL).await;
+        }
     }
 
-    async fn step(&mut self) -> Result<(), ClientError> {
+    async fn step(&mut self) -> Result<(), BackupError> {
         self.renew_report().await?;
+        remove_expired(self.metadata.as_ref()).await?;
         self.raise_if_due().await
     }
 
@@ -112,13 +122,13 @@ impl StorageUpgrade {
         Ok(())
     }
 
-    async fn raise_if_due(&mut self) -> Result<(), ClientError> {
+    async fn raise_if_due(&mut self) -> Result<(), BackupError> {
         if self.is_done() || !self.is_due(&self.metadata.manifest()) {
             return Ok(());
         }
         // The local manifest may lack a member that has just joined.
         let manifest = self.metadata.linearizable_manifest().await?;
-        if self.is_due(&manifest) {
+        if self.is_due(&manifest) && self.is_backed_up(&manifest).await? {
             let version = self.config.version_max;
             self.metadata.apply(CommandBody::RaiseVersion { version: version.command_version() }).await?;
             tracing::info!(
@@ -127,6 +137,16 @@ impl StorageUpgrade {
             );
         }
         Ok(())
+    }
+
+    async fn is_backed_up(&mut self, manifest: &Manifest) -> Result<bool, BackupError> {
+        // Members that run without an object store cannot take backups.
+        let has_publisher = manifest.jobs.contains_key(PUBLISHER_JOB);
+        let is_backed_up = !has_publisher || back_up_for_upgrade(self.metadata.as_ref()).await?;
+        if !is_backed_up {
+            self.log("waiting for a backup".to_owned());
+        }
+        Ok(is_backed_up)
     }
 
     fn is_due(&mut self, manifest: &Manifest) -> bool {
@@ -141,14 +161,10 @@ impl StorageUpgrade {
             return false;
         }
         let waited = self.unblocked_at.get_or_insert_with(Instant::now).elapsed();
-        let is_due = self.me.is_none()
-            || manifest.objects.is_empty()
-            || waited >= Duration::from_millis(self.config.wait_ms);
+        let is_due = self.me.is_none() || !has_older_data(manifest) || waited >= self.config.delay;
         if !is_due {
-            self.log(format!(
-                "all indexers support it; waiting {} s for older ones that may be restarting",
-                self.config.wait_ms / 1_000
-            ));
+            let delay_s = self.config.delay.as_secs();
+            self.log(format!("all indexers support it; waiting {delay_s} s, in which you can roll back"));
         }
         is_due
     }

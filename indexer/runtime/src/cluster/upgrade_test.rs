@@ -1,16 +1,21 @@
 //! Tests of raising the storage version, on a paused clock.
 
 use super::*;
+use crate::cluster::upgrade_backup::KEEP_MS;
 use siltstone_core::{Incarnation, ManualClock, ObjectId};
-use siltstone_format::manifest::{CheckedRange, ObjectRecord, ObjectState};
+use siltstone_format::manifest::{
+    BackupRecord, BackupRoot, CheckedRange, ObjectRecord, ObjectState, backup_key,
+};
 use siltstone_machine::Machine;
 use siltstone_metadata_client::local::{LocalMetadata, ProposalFault};
 
 const WAIT: Duration = Duration::from_secs(300);
+const CONFIG: UpgradeConfig = UpgradeConfig { version_max: StorageVersion::NEWEST, delay: WAIT };
 const MOMENT: Duration = Duration::from_secs(1);
 
 struct UpgradingGroup {
     group: Arc<LocalMetadata>,
+    clock: Arc<ManualClock>,
     tasks: JoinSet<()>,
 }
 
@@ -26,13 +31,9 @@ impl UpgradingGroup {
             };
             manifest.objects.insert_mut(record.id, ObjectState { record, parts: 1, retired_at_ms: None });
         }
-        Self {
-            group: Arc::new(LocalMetadata::with_machine(
-                Machine::of(manifest),
-                Arc::new(ManualClock::at_ns(1)),
-            )),
-            tasks: JoinSet::new(),
-        }
+        let clock = Arc::new(ManualClock::at_ns(1));
+        let group = Arc::new(LocalMetadata::with_machine(Machine::of(manifest), clock.clone()));
+        Self { group, clock, tasks: JoinSet::new() }
     }
 
     /// Registers a member as a released binary does.
@@ -47,7 +48,7 @@ impl UpgradingGroup {
 
     async fn join_upgraded(&mut self, host: u8) -> Epoch {
         let id = self.join("ingest,build,search", host).await;
-        self.start(UpgradeConfig::default(), Some(id)).await;
+        self.start(CONFIG, Some(id)).await;
         id
     }
 
@@ -60,11 +61,9 @@ impl UpgradingGroup {
 #[tokio::test(start_paused = true)]
 async fn a_standalone_process_and_a_new_cluster_are_raised_during_startup() {
     let mut standalone = UpgradingGroup::new(true);
-    standalone
-        .start(UpgradeConfig { version_max: StorageVersion::V1, ..UpgradeConfig::default() }, None)
-        .await;
+    standalone.start(UpgradeConfig { version_max: StorageVersion::V1, ..CONFIG }, None).await;
     assert_eq!(standalone.version_after(2 * WAIT).await, StorageVersion::V1);
-    standalone.start(UpgradeConfig::default(), None).await;
+    standalone.start(CONFIG, None).await;
     assert_eq!(standalone.group.manifest().storage_version(), StorageVersion::NEWEST);
 
     let mut cluster = UpgradingGroup::new(false);
@@ -76,7 +75,7 @@ async fn a_standalone_process_and_a_new_cluster_are_raised_during_startup() {
 async fn indexers_that_start_a_cluster_together_do_not_wait() {
     let mut upgrade = UpgradingGroup::new(false);
     for id in [upgrade.join("search", 1).await, upgrade.join("build", 2).await] {
-        upgrade.start(UpgradeConfig::default(), Some(id)).await;
+        upgrade.start(CONFIG, Some(id)).await;
     }
     assert_eq!(upgrade.version_after(MOMENT).await, StorageVersion::NEWEST);
 }
@@ -132,4 +131,37 @@ async fn a_raise_that_the_metadata_group_rejects_is_retried() {
     assert_eq!(upgrade.version_after(2 * WAIT).await, StorageVersion::V1);
     upgrade.group.set_faults(|_| ProposalFault::None);
     assert_eq!(upgrade.version_after(RETRY_DELAY_MAX + MOMENT).await, StorageVersion::NEWEST);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_raise_waits_for_a_backup_which_later_expires() {
+    let mut upgrade = UpgradingGroup::new(true);
+    upgrade.group.register_job(PUBLISHER_JOB).await.unwrap();
+    upgrade.join_upgraded(1).await;
+    upgrade.join_upgraded(2).await;
+    assert_eq!(upgrade.version_after(2 * WAIT).await, StorageVersion::V1);
+
+    let manifest = upgrade.group.manifest();
+    let [(name, request)] = Vec::from_iter(backups(&manifest)).try_into().unwrap();
+    let root = BackupRoot {
+        epoch: Epoch(1),
+        version: manifest.version,
+        at_ms: 0,
+        id_end: 2,
+        snapshot_bytes: 1,
+        objects: 1,
+        object_bytes: 9,
+    };
+    let completed = BackupRecord { root: Some(root), ..request }.encode();
+    upgrade.group.put_setting(&backup_key(name), Some(completed.clone()), None).await.unwrap();
+    upgrade.group.put_setting(&backup_key("monday"), Some(completed), None).await.unwrap();
+    assert_eq!(upgrade.version_after(MOMENT).await, StorageVersion::NEWEST);
+
+    for _ in 0..KEEP_MS / 3_600_000 {
+        assert_eq!(upgrade.group.manifest().backups().count(), 2);
+        upgrade.clock.advance_ns(3_600_000_000_000);
+        upgrade.group.put_setting("time", None, None).await.unwrap();
+        sleep(EXPIRY_INTERVAL + MOMENT).await;
+    }
+    assert_eq!(Vec::from_iter(upgrade.group.manifest().backups().map(|(name, ..)| name)), ["monday"]);
 }

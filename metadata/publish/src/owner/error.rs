@@ -77,6 +77,15 @@ pub enum OwnerError {
         /// The caller's incarnation.
         incarnation: Incarnation,
     },
+    /// The group has data, but in another store.
+    #[error(
+        "failed to use the object store: {place} has none of this group's data; restore the previous store \
+         settings, or stop the cluster and copy all objects there first"
+    )]
+    Empty {
+        /// The store.
+        place: String,
+    },
     /// An owner object is corrupt.
     #[error("failed to read owner object {key}: {detail}")]
     Damaged {
@@ -102,7 +111,7 @@ impl OwnerError {
     pub fn kind(&self) -> ErrorKind {
         match self {
             Self::Store(error) => error.kind(),
-            Self::OtherOwner { .. } | Self::Lost { .. } => ErrorKind::Conflict,
+            Self::OtherOwner { .. } | Self::Lost { .. } | Self::Empty { .. } => ErrorKind::Conflict,
             Self::Superseded { .. } => ErrorKind::Fenced,
             Self::NoOwner { .. } | Self::Unclaimed { .. } => ErrorKind::NotFound,
             Self::Damaged { .. } => ErrorKind::Corrupt,

@@ -17,6 +17,7 @@ pub use error::OwnerError;
 use bytes::Bytes;
 use record::OwnerRecord;
 use siltstone_core::{ErrorKind, Incarnation};
+use siltstone_format::manifest::Manifest;
 use siltstone_store::paths::{ObjectPath, owners_prefix};
 use siltstone_store::{ObjectStore, list_all};
 
@@ -77,6 +78,22 @@ pub async fn claim_first(
     standing(store, incarnation)
         .await?
         .ok_or_else(|| OwnerError::Unclaimed { place: store.place(), incarnation })
+}
+
+/// Like [`claim_first`], unless the group already has data. Its first writer claimed the store that has it,
+/// so an unclaimed store is another one, and writing to it would split the data.
+///
+/// # Errors
+/// [`OwnerError::Empty`] in that case.
+pub async fn claim_for(
+    store: &dyn ObjectStore,
+    manifest: &Manifest,
+    now_ms: i64,
+) -> Result<StoreClaim, OwnerError> {
+    if manifest.batches.is_empty() && manifest.objects.is_empty() {
+        return claim_first(store, manifest.incarnation, now_ms).await;
+    }
+    standing(store, manifest.incarnation).await?.ok_or_else(|| OwnerError::Empty { place: store.place() })
 }
 
 /// The owner of a store, as recorded in its owner object.

@@ -3,7 +3,7 @@
 use super::collect::{CollectionStats, Collector};
 use super::{PUBLISHER_JOB, PublishConfig, PublishError, PublishMonitor, ago};
 use crate::load::{RootKey, archive_of, newest_of, read_root, shard_path};
-use crate::owner::claim_first;
+use crate::owner::claim_for;
 use bytes::Bytes;
 use futures::stream::{StreamExt, TryStreamExt};
 use siltstone_core::{CommitIndex, Epoch, ErrorKind, Incarnation};
@@ -56,7 +56,7 @@ impl PublisherEpoch {
         now_ms: i64,
     ) -> Result<Self, PublishError> {
         let incarnation = client.incarnation();
-        claim_first(store.as_ref(), incarnation, now_ms).await?;
+        claim_for(store.as_ref(), &client.manifest(), now_ms).await?;
         // Listed before registering, so that it ends before the registration.
         let archived = archive_of(store.as_ref(), incarnation).await?.pop();
         let (epoch, keeper) = (client.register_job(PUBLISHER_JOB).await?, EpochKeeper::start(client.clone()));
