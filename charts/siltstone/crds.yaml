@@ -193,7 +193,7 @@ spec:
                     - message: an Azure container may not have . in its name
                       rule: "!has(self.account) || !self.bucket.contains('.')"
                   enabled:
-                    description: "Whether the operator takes scheduled backups, named Auto-TIME. Setting it to false also removes them.\nDefault: true."
+                    description: "Whether the operator takes scheduled backups, named Auto-TIME. With false, the existing ones stay until\nyou remove them. Default: true."
                     nullable: true
                     type: boolean
                   keep:
@@ -2482,6 +2482,10 @@ spec:
                     x-kubernetes-validations:
                     - message: must be up to 16 lowercase hexadecimal digits
                       rule: "self.matches('^[0-9a-f]+$')"
+                  undoDeletes:
+                    description: "Restore the backup even if entries that were deleted after it come back. Default: false."
+                    nullable: true
+                    type: boolean
                 type: object
                 x-kubernetes-validations:
                 - message: "set either backup or newest: true"

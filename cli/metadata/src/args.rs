@@ -347,6 +347,9 @@ pub struct ConfirmationArgs {
     /// recovered in the meantime.
     #[arg(long, value_name = "INCARNATION", value_parser = incarnation)]
     pub owner: Option<Incarnation>,
+    /// Proceed even if entries that were deleted later come back.
+    #[arg(long)]
+    pub undo_deletes: bool,
 }
 
 fn incarnation(text: &str) -> Result<Incarnation, String> {

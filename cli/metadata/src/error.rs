@@ -36,6 +36,12 @@ pub enum CommandError {
         /// The flags to add to the command line.
         add: String,
     },
+    /// Deleted entries could come back, for this reason.
+    #[error(
+        "no changes made, because deleted entries could come back: {0}\n  help: restore a later state, or \
+         pass --undo-deletes and delete them again"
+    )]
+    UndoesDeletes(String),
     /// The store is owned by a different incarnation than the user expected.
     #[error(
         "no changes made: {description}\n  help: the group was restored or recovered in the meantime, and this would supersede it (expected owner \

@@ -12,6 +12,7 @@ mod environment;
 mod error;
 mod first_member;
 mod gpu_pool;
+mod later_changes;
 mod members;
 mod previous_owner;
 mod recover;

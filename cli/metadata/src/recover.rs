@@ -3,11 +3,12 @@
 use crate::args::RecoverArgs;
 use crate::error::CommandError;
 use crate::first_member::{ago, begin, describe, open_store};
+use crate::later_changes::newest_state;
 use crate::previous_owner::{PreviousOwner, print_fencing_deadline, with_backups};
 use siltstone_core::{Clock, Incarnation, SystemClock};
 use siltstone_disk::{RealDisk, lock_dir_to_read};
 use siltstone_format::manifest::Manifest;
-use siltstone_metadata_publish::{StoreClaim, check_claimed, claim_after, load_backup, newest_change};
+use siltstone_metadata_publish::{StoreClaim, check_claimed, claim_after, newest_change};
 use siltstone_node::member::MemberError;
 use siltstone_raft::{Machine, SurvivingMember, earlier_attempt, read_surviving_member};
 use siltstone_store::ObjectStore;
@@ -30,9 +31,9 @@ pub(crate) async fn recover(args: &RecoverArgs, out: &mut (dyn Write + Send)) ->
             let former = PreviousOwner::inspect(store.as_ref(), earlier).await?;
             // A group that was restored elsewhere in the meantime has moved on without this directory's data.
             former.check_known(Some(args.agreement.owner.unwrap_or(incarnation)), now_ms)?;
-            if let Some(newest) =
-                newer_state(store.as_ref(), &former, survivor.machine.manifest(), out).await?
-            {
+            let held = survivor.machine.manifest();
+            let may_undo = args.agreement.undo_deletes;
+            if let Some(newest) = newer_state(store.as_ref(), &former, held, may_undo, out).await? {
                 writeln!(out, "using the store's newer state instead: {}", describe(&newest, now_ms))?;
                 survivor.machine = Machine::of(newest);
             }
@@ -70,6 +71,7 @@ async fn newer_state(
     store: &dyn ObjectStore,
     former: &PreviousOwner,
     held: &Manifest,
+    may_undo_deletes: bool,
     out: &mut (dyn Write + Send),
 ) -> Result<Option<Manifest>, CommandError> {
     match newest_change(store, held.incarnation).await? {
@@ -80,14 +82,8 @@ async fn newer_state(
         )),
         // A longer log with an earlier end has entries that were never committed.
         Some((position, time_ms)) if position > held.version || time_ms > held.state_time_ms => {
-            match load_backup(store, None).await {
-                Ok(newest) => Ok((newest.incarnation == held.incarnation).then_some(newest)),
-                Err(error) if error.kind().is_retryable() => Err(error.into()),
-                Err(error) => {
-                    writeln!(out, "the store's newer state is not used: {error}")?;
-                    Ok(None)
-                }
-            }
+            let newest = newest_state(store, may_undo_deletes, out).await?;
+            Ok(newest.filter(|newest| newest.incarnation == held.incarnation))
         }
         _ => Ok(None),
     }

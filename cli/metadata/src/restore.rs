@@ -3,6 +3,7 @@
 use crate::args::RestoreArgs;
 use crate::error::CommandError;
 use crate::first_member::{begin, describe, open_store};
+use crate::later_changes::{keep_later_changes, newest_state};
 use crate::previous_owner::{PreviousOwner, print_fencing_deadline, with_backups};
 use siltstone_core::{Clock, SystemClock};
 use siltstone_disk::RealDisk;
@@ -18,7 +19,7 @@ pub(crate) async fn restore(args: &RestoreArgs, out: &mut (dyn Write + Send)) ->
     // Check this first: it is cheap, and the most likely mistake.
     let earlier = earlier_attempt(&RealDisk, &args.data)?;
     let store = open_store(&args.store).await?;
-    let manifest = load_backup(store.as_ref(), args.backup.as_deref()).await?;
+    let mut manifest = load_backup(store.as_ref(), args.backup.as_deref()).await?;
     let now_ms = SystemClock.now_ms();
     let what = args
         .backup
@@ -27,6 +28,12 @@ pub(crate) async fn restore(args: &RestoreArgs, out: &mut (dyn Write + Send)) ->
     writeln!(out, "loaded {what} from {}: {}", store.place(), describe(&manifest, now_ms))?;
     let former = PreviousOwner::inspect(store.as_ref(), earlier).await?;
     former.check_known(args.agreement.owner, now_ms)?;
+    let may_undo = args.agreement.undo_deletes;
+    if args.backup.is_some()
+        && let Some(newest) = newest_state(store.as_ref(), may_undo, out).await?
+    {
+        keep_later_changes(&mut manifest, &newest, may_undo, out)?;
+    }
     former.print_summary(&manifest, now_ms, out)?;
     let next = former.next(store.as_ref())?;
     if !args.agreement.yes {

@@ -2,11 +2,13 @@
 
 use crate::support::group::{Group, cli};
 use crate::support::{Server, cli_with, eventually, retry, siltstone};
+use siltstone_cost::budget::BUDGET_KEY;
 use siltstone_disk::RealDisk;
 use siltstone_format::command::CommandBody;
 use siltstone_metadata_publish::load_backup;
 use siltstone_proto::metadata::v1 as pb;
-use siltstone_store::DirectoryStore;
+use siltstone_store::paths::{PathKind, kind_prefix};
+use siltstone_store::{DirectoryStore, ObjectStore, list_all};
 use std::sync::Arc;
 
 fn indexer(group: &Group, store: &str) -> Server {
@@ -97,4 +99,55 @@ async fn recovering_a_lagging_member_undoes_no_delete() {
     let (done, text) = cli(&recover, &["--id", "9", "--address", "127.0.0.1:1"]);
     let (held, used) = text.split_once("newer state instead").unwrap_or_else(|| panic!("{text}"));
     assert!(done && held.contains(" 1 namespaces") && !used.contains(" 1 namespaces"), "{text}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_backup_is_not_restored_over_later_deletes_or_spending() {
+    let objects = tempfile::tempdir().unwrap();
+    let place = objects.path().to_str().unwrap();
+    let group = Group::start(&[1], &["--store", place]).await;
+    let server = indexer(&group, place);
+    write(&server, "first\nsecret\n");
+    assert!(cli(&["backup", "--name", "monday"], &["--group", &group.addresses()]).0);
+    group.put_at_leader(BUDGET_KEY, b"spent").await;
+    server.ok(&["delete", "-n", "shop", "secret", "--yes"]);
+    drop(server);
+    let data = objects.path().join("restored").display().to_string();
+    drop(group);
+
+    let restore = |more: &[&str]| {
+        let member = ["--id", "1", "--address", "127.0.0.1:1", "--data", &data];
+        cli(&[&["restore", "--store", place, "--backup", "monday"][..], &member].concat(), more)
+    };
+    let (done, text) = restore(&["--yes"]);
+    assert!(!done && text.contains("1 entries of shop") && text.contains("--undo-deletes"), "{text}");
+
+    let store = DirectoryStore::open(Arc::new(RealDisk), objects.path()).await.unwrap();
+    let incarnation = load_backup(&store, None).await.unwrap().incarnation;
+    let last = list_all(&store, &kind_prefix(PathKind::Log, incarnation)).await.unwrap().pop().unwrap().key;
+    let intact = store.get(&last).await.unwrap();
+    store.put(&last, "damaged".into()).await.unwrap();
+    let (done, text) = restore(&["--yes"]);
+    assert!(!done && text.contains("later deletes are unknown"), "{text}");
+    store.put(&last, intact).await.unwrap();
+
+    let (done, text) = restore(&["--yes", "--undo-deletes"]);
+    assert!(done && text.contains("WILL BE UNDONE"), "{text}");
+    let restored = siltstone_raft::read_surviving_member(&RealDisk, data.as_ref()).unwrap();
+    assert_eq!(restored.machine.manifest().settings[BUDGET_KEY].value, b"spent");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_group_with_data_does_not_move_to_an_empty_store() {
+    let [objects, empty] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+    let [place, other] = [&objects, &empty].map(|dir| dir.path().to_str().unwrap());
+    let group = Group::start(&[1], &["--store", place]).await;
+    write(&indexer(&group, place), "first\n");
+
+    let data = group.dir.path().join("moved").display().to_string();
+    let flags = ["--store", other, "--group", &group.addresses(), "--data", &data];
+    let output = cli_with(&[&["indexer", "--listen", "127.0.0.1:0"][..], &flags].concat(), None, None);
+    let error = String::from_utf8_lossy(&output.stderr);
+    assert!(!output.status.success() && error.contains("has none of this group's data"), "{error}");
+    assert_eq!(lines(&indexer(&group, place)), ["first"]);
 }

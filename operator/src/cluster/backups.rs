@@ -128,18 +128,16 @@ impl StepExecutor<'_> {
         let own = own(PREFIX, &spec, known);
         state.names =
             own.iter().filter(|backup| backup.token.is_some()).map(|backup| backup.name.clone()).collect();
-        let action = match state.schedule.is_empty() {
-            true => own
-                .last()
-                .map_or(BackupAction::Rest(None), |backup| BackupAction::Remove(backup.name.clone())),
-            false => next(
-                PREFIX,
-                &spec,
-                self.cluster.metadata.creation_timestamp.as_ref().map_or(self.now, time_of),
-                known,
-                self.now,
-            ),
-        };
+        if state.schedule.is_empty() {
+            if !own.is_empty() {
+                let warning = "scheduled backups are disabled, but the existing ones retain deleted and \
+                               expired entries; remove them with siltstone metadata backups remove";
+                warnings.push(warning.to_owned());
+            }
+            return Ok(false);
+        }
+        let created = self.cluster.metadata.creation_timestamp.as_ref().map_or(self.now, time_of);
+        let action = next(PREFIX, &spec, created, known, self.now);
         let (verb, outcome) = match action {
             BackupAction::Take(name) => {
                 (format!("take backup {name}"), self.seen.members.take_backup(&name).await)

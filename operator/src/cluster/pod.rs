@@ -124,7 +124,8 @@ pub(super) fn restore_failure(pod: &Pod) -> String {
     let Some(end) = last_end(pod).filter(|end| end.exit_code == UNCONFIRMED) else {
         let text =
             oom_kill(pod).map(|(_, cause)| cause).or_else(|| termination_text(pod)).unwrap_or_default();
-        return cut(&text.replace("pass --yes --owner ", "set spec.restoreFrom.owner to "), REPORT_MAX);
+        let text = text.replace("pass --yes --owner ", "set spec.restoreFrom.owner to ");
+        return cut(&text.replace("pass --undo-deletes", "set spec.restoreFrom.undoDeletes"), REPORT_MAX);
     };
     let report: Vec<&str> = end
         .message

@@ -9,8 +9,8 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Backups {
-    /// Whether the operator takes scheduled backups, named Auto-TIME. Setting it to false also removes them.
-    /// Default: true.
+    /// Whether the operator takes scheduled backups, named Auto-TIME. With false, the existing ones stay until
+    /// you remove them. Default: true.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub enabled: Option<bool>,
     /// Cron schedule in UTC (minute, hour, day, month, weekday). Default: "0 2 * * *", every day at 02:00.
@@ -69,6 +69,9 @@ pub struct RestoreFrom {
     #[schemars(length(max = 16))]
     #[x_kube(validation = Rule::new("self.matches('^[0-9a-f]+$')").message("must be up to 16 lowercase hexadecimal digits"))]
     pub owner: Option<String>,
+    /// Restore the backup even if entries that were deleted after it come back. Default: false.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub undo_deletes: Option<bool>,
 }
 
 impl RestoreFrom {

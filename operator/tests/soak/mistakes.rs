@@ -125,12 +125,9 @@ impl Soak<'_> {
         })
         .await?;
         trial.patch(&json!({"backups": {"enabled": false, "copyTo": null}}))?;
-        until("the backups are removed", LONG, async || {
-            Ok((!exec(trial, &["metadata", "backups"])?.contains("Auto-")).then_some(()))
-        })
-        .await?;
-        self.reporter
-            .report("scheduled backups are copied and expire, and are removed when they are disabled");
+        self.reports(trial, "warnings", &["scheduled backups are disabled"]).await?;
+        ensure!(exec(trial, &["metadata", "backups"])?.contains("Auto-"), "the backups were removed");
+        self.reporter.report("scheduled backups are copied and expire, and stay when they are disabled");
 
         let (owner, member) = (trial.status("metadata.incarnation")?, "trial-metadata-1-0");
         nodes.kubectl(&["delete", "pvc", &format!("data-{member}"), "-n", NAMESPACE, "--wait=false"])?;

@@ -56,6 +56,7 @@ pub(crate) fn restore(
         from.backup.as_ref().map_or_else(|| vec!["--newest"], |name| vec!["--backup", name.as_str()]),
     );
     args.extend(owner.iter().flat_map(|owner| ["--yes", "--owner", owner]));
+    args.extend((from.undo_deletes == Some(true)).then_some("--undo-deletes"));
     let volume = json!({ "name": "data", "persistentVolumeClaim": { "claimName": names.claim(number) } });
     let template = store_task(cluster, Component::Restore, image, &args, vec![(volume, "/data")]);
     let metadata = json!({ "labels": { MEMBER: number_text }, "annotations": { BACKUP: from.source() } });
