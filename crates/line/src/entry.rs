@@ -1,18 +1,22 @@
 //! Completes an entry that a shipper sent. What the sender states wins; the rest is read from the line.
 
-use crate::keys::{ConventionalKeys, HeaderKeys, KeyRole};
+use crate::keys::{ConventionalKeys, HeaderKey, HeaderKeys, KeyRole};
 use crate::reader::{LineContext, read_line, read_severity};
+use crate::severity::SeverityScale;
 use crate::timestamp::in_nanoseconds;
 use siltstone_core::{Entry, Severity, Value};
 use std::borrow::Cow;
 
 const MINUTE_NS: i64 = 60_000_000_000;
 
+/// Time keys that applications also use for their data, such as the day of a booking.
+const AMBIGUOUS_KEYS: [&str; 3] = ["date", "event_time", "start_time"];
+
 /// Fills in a missing severity from the entry's attributes or else its body, and a missing timestamp from its
 /// body. A timestamp that was sent in a larger unit is converted to nanoseconds.
 ///
 /// `observed_ns` is when a collector read the line. The timestamp stays missing if the line's own appears to
-/// be in a local time zone.
+/// be in a local time zone, is in the future, or has an ambiguous key and is not recent.
 pub fn complete_entry(entry: &mut Entry, observed_ns: Option<i64>, now_ns: i64) {
     entry.timestamp_ns = entry.timestamp_ns.map(|number| in_nanoseconds(number, now_ns));
     if entry.severity == Severity::UNSPECIFIED {
@@ -35,18 +39,40 @@ pub fn complete_entry(entry: &mut Entry, observed_ns: Option<i64>, now_ns: i64) 
     if entry.severity == Severity::UNSPECIFIED {
         entry.severity = header.severity.unwrap_or_default();
     }
-    let is_credible = |ns: &i64| observed_ns.is_none_or(|observed_ns| !is_local_time(*ns, observed_ns));
-    entry.timestamp_ns = header.timestamp_ns(context).filter(is_credible);
+    let reference_ns = observed_ns.unwrap_or(now_ns);
+    let age_ns = |ns: &i64| reference_ns.saturating_sub(*ns);
+    let mut own_ns = header.timestamp_ns(context);
+    if own_ns.is_some_and(|ns| !(-10 * MINUTE_NS..60 * MINUTE_NS).contains(&age_ns(&ns))) {
+        own_ns = read_line(&entry.body, context, &UnambiguousKeys).timestamp_ns(context);
+    }
+    let is_local = |ns: &i64| observed_ns.is_some() && is_zone_offset(age_ns(ns));
+    entry.timestamp_ns = own_ns.filter(|ns| age_ns(ns) >= -10 * MINUTE_NS && !is_local(ns));
+}
+
+/// The conventional keys without [`AMBIGUOUS_KEYS`].
+struct UnambiguousKeys;
+
+impl HeaderKeys for UnambiguousKeys {
+    fn header_key(&self, name: &str) -> Option<HeaderKey> {
+        let is_ambiguous = || AMBIGUOUS_KEYS.iter().any(|key| key.eq_ignore_ascii_case(name));
+        ConventionalKeys.header_key(name).filter(|_| !is_ambiguous())
+    }
+
+    fn with_scale(
+        &self,
+        key: HeaderKey,
+        read: &mut dyn FnMut(&mut SeverityScale) -> Option<Severity>,
+    ) -> Option<Severity> {
+        ConventionalKeys.with_scale(key, read)
+    }
 }
 
 /// A collector reads a line within moments of its being written, unless it is catching up. A line that seems
-/// to be from the future, or older by just a zone's offset, was therefore written in local time. Offsets west
-/// of UTC are multiples of half an hour, up to 12 hours.
-fn is_local_time(ns: i64, observed_ns: i64) -> bool {
-    let age_ns = observed_ns.saturating_sub(ns);
-    let is_offset = (59 * MINUTE_NS..725 * MINUTE_NS).contains(&age_ns)
-        && (age_ns + MINUTE_NS) % (30 * MINUTE_NS) < 3 * MINUTE_NS;
-    age_ns < -10 * MINUTE_NS || is_offset
+/// to be older by just a zone's offset was therefore written in local time. Offsets west of UTC are multiples
+/// of half an hour, up to 12 hours.
+fn is_zone_offset(age_ns: i64) -> bool {
+    (59 * MINUTE_NS..725 * MINUTE_NS).contains(&age_ns)
+        && (age_ns + MINUTE_NS) % (30 * MINUTE_NS) < 3 * MINUTE_NS
 }
 
 /// Returns the severity that labels or other name-value pairs state.

@@ -126,6 +126,22 @@ fn a_small_number_is_a_severity_only_if_the_record_shows_its_scale() {
 }
 
 #[test]
+fn an_implausible_time_in_a_shipped_line_yields_to_the_arrival() {
+    for (line, expected) in [
+        (r#"{"msg":"booked","date":"2025-05-02T04:02:00Z"}"#, None),
+        ("level=info event_time=2026-03-01T04:02:00Z", None),
+        (r#"{"msg":"booked","time":"2027-03-02T04:02:00Z"}"#, None),
+        ("2026-03-02 06:02:00 INFO local time", None),
+        (r#"{"msg":"booked","date":"2026-03-02T04:02:00Z"}"#, Some(MINUTE_NS)),
+        (r#"{"msg":"backlog","time":"2026-03-01T04:02:00Z"}"#, Some(MINUTE_NS - 86_400 * SECOND_NS)),
+    ] {
+        let mut entry = Entry { body: line.into(), ..Entry::default() };
+        complete_entry(&mut entry, None, MINUTE_NS);
+        assert_eq!(entry.timestamp_ns, expected, "{line}");
+    }
+}
+
+#[test]
 fn explicit_time_wins_and_zoneless_time_yields_to_observed() {
     let (own_ns, hour_ns) = (MINUTE_NS + 21 * SECOND_NS, 3_600 * SECOND_NS);
     let time = |timestamp_ns, observed_ns| {
