@@ -1230,6 +1230,10 @@ spec:
                     x-kubernetes-validations:
                     - message: must be at least 1
                       rule: "self >= 1"
+                  mergeTenants:
+                    description: "Let several X-Scope-OrgID tenants write to one namespace, whose readers then see the entries of all.\nDefault: false; a namespace accepts only its first tenant."
+                    nullable: true
+                    type: boolean
                   podTemplate:
                     description: "Additions to the pods of indexers, on top of spec.podTemplate."
                     nullable: true
@@ -2668,10 +2672,11 @@ spec:
                         nullable: true
                         type: integer
                       policy:
-                        description: "Retry holds an excess request for up to a second before rejecting it; Reject rejects it immediately.\nDefault: Retry."
+                        description: "Retry holds an excess request for up to a second before rejecting it; Reject rejects it immediately;\nDrop discards its entries. Default: Retry."
                         enum:
                         - Retry
                         - Reject
+                        - Drop
                         - null
                         nullable: true
                         type: string
@@ -2697,10 +2702,11 @@ spec:
                             nullable: true
                             type: integer
                           policy:
-                            description: "Retry holds an excess request for up to a second before rejecting it; Reject rejects it immediately.\nDefault: Retry."
+                            description: "Retry holds an excess request for up to a second before rejecting it; Reject rejects it immediately;\nDrop discards its entries. Default: Retry."
                             enum:
                             - Retry
                             - Reject
+                            - Drop
                             - null
                             nullable: true
                             type: string
@@ -2722,10 +2728,11 @@ spec:
                             nullable: true
                             type: integer
                           policy:
-                            description: "Retry holds an excess request for up to a second before rejecting it; Reject rejects it immediately.\nDefault: Retry."
+                            description: "Retry holds an excess request for up to a second before rejecting it; Reject rejects it immediately;\nDrop discards its entries. Default: Retry."
                             enum:
                             - Retry
                             - Reject
+                            - Drop
                             - null
                             nullable: true
                             type: string
@@ -2754,10 +2761,11 @@ spec:
                         nullable: true
                         type: integer
                       policy:
-                        description: "Retry holds an excess request for up to a second before rejecting it; Reject rejects it immediately.\nDefault: Retry."
+                        description: "Retry holds an excess request for up to a second before rejecting it; Reject rejects it immediately;\nDrop discards its entries. Default: Retry."
                         enum:
                         - Retry
                         - Reject
+                        - Drop
                         - null
                         nullable: true
                         type: string
@@ -2789,10 +2797,11 @@ spec:
                               nullable: true
                               type: integer
                             policy:
-                              description: "Retry holds an excess request for up to a second before rejecting it; Reject rejects it immediately.\nDefault: Retry."
+                              description: "Retry holds an excess request for up to a second before rejecting it; Reject rejects it immediately;\nDrop discards its entries. Default: Retry."
                               enum:
                               - Retry
                               - Reject
+                              - Drop
                               - null
                               nullable: true
                               type: string
@@ -2814,10 +2823,11 @@ spec:
                               nullable: true
                               type: integer
                             policy:
-                              description: "Retry holds an excess request for up to a second before rejecting it; Reject rejects it immediately.\nDefault: Retry."
+                              description: "Retry holds an excess request for up to a second before rejecting it; Reject rejects it immediately;\nDrop discards its entries. Default: Retry."
                               enum:
                               - Retry
                               - Reject
+                              - Drop
                               - null
                               nullable: true
                               type: string
@@ -3165,10 +3175,11 @@ spec:
                         nullable: true
                         type: integer
                       policy:
-                        description: "Retry holds an excess request for up to a second before rejecting it; Reject rejects it immediately.\nDefault: Retry."
+                        description: "Retry holds an excess request for up to a second before rejecting it; Reject rejects it immediately;\nDrop discards its entries. Default: Retry."
                         enum:
                         - Retry
                         - Reject
+                        - Drop
                         - null
                         nullable: true
                         type: string
@@ -3190,10 +3201,11 @@ spec:
                         nullable: true
                         type: integer
                       policy:
-                        description: "Retry holds an excess request for up to a second before rejecting it; Reject rejects it immediately.\nDefault: Retry."
+                        description: "Retry holds an excess request for up to a second before rejecting it; Reject rejects it immediately;\nDrop discards its entries. Default: Retry."
                         enum:
                         - Retry
                         - Reject
+                        - Drop
                         - null
                         nullable: true
                         type: string
@@ -3784,10 +3796,11 @@ spec:
                     nullable: true
                     type: integer
                   policy:
-                    description: "Retry holds an excess request for up to a second before rejecting it; Reject rejects it immediately.\nDefault: Retry."
+                    description: "Retry holds an excess request for up to a second before rejecting it; Reject rejects it immediately;\nDrop discards its entries. Default: Retry."
                     enum:
                     - Retry
                     - Reject
+                    - Drop
                     - null
                     nullable: true
                     type: string
@@ -3980,10 +3993,11 @@ spec:
                     nullable: true
                     type: integer
                   policy:
-                    description: "Retry holds an excess request for up to a second before rejecting it; Reject rejects it immediately.\nDefault: Retry."
+                    description: "Retry holds an excess request for up to a second before rejecting it; Reject rejects it immediately;\nDrop discards its entries. Default: Retry."
                     enum:
                     - Retry
                     - Reject
+                    - Drop
                     - null
                     nullable: true
                     type: string

@@ -57,7 +57,7 @@ fn with_tenants() -> (tempfile::TempDir, Server) {
     std::fs::write(&path, tokens.to_string()).unwrap();
     let server = Server::start(
         &data.path().join("data"),
-        &["--tokens", path.to_str().unwrap(), "--flush-interval-ms", "10"],
+        &["--tokens", path.to_str().unwrap(), "--merge-tenants", "--flush-interval-ms", "10"],
     );
     for (tenant, namespace, job, line) in [
         ("east", "shop", "own", "own=shop"),
@@ -182,6 +182,77 @@ async fn a_tail_and_a_delete_apply_only_to_the_entries_of_the_tenant() {
 }
 
 #[test]
+fn a_second_tenant_is_rejected_until_tenants_are_merged() {
+    let data = tempfile::tempdir().unwrap();
+    let server = Server::start(data.path(), &["--flush-interval-ms", "10"]);
+    let (eu, us) = ("x-scope-orgid: eu\r\n", "x-scope-orgid: us\r\n");
+    assert_eq!(push(&server, eu, &stream("default", "web", "eu")).0, 204);
+    server.kill();
+
+    let server = Server::start(data.path(), &["--flush-interval-ms", "10"]);
+    let second = stream("default", "web", "us");
+    let (status, message) = push(&server, us, &second);
+    assert!(status == 503 && message.contains("--merge-tenants"), "{status} {message}");
+    assert_eq!(push(&server, us, &json!([second[0], stream("shop", "web", "own")[0]])).0, 400);
+    let document = b"{\"create\":{}}\n{\"kubernetes\":{\"namespace\":\"default\"}}\n";
+    assert_eq!(post(server.http, "/_bulk", &format!("{NDJSON}{us}"), document).0, 503);
+    assert_eq!(push(&server, "", &stream("default", "web", "no tenant")).0, 204);
+    assert_eq!(lines(&server, "", ALL).unwrap(), ["eu", "no tenant", "own"]);
+    server.kill();
+
+    let server = Server::start(data.path(), &["--merge-tenants"]);
+    assert_eq!(push(&server, us, &second).0, 204);
+}
+
+#[test]
+fn only_index_with_permission_to_delete_replaces_a_document() {
+    const WRITER: &str = "writer-writer-writer";
+    let data = tempfile::tempdir().unwrap();
+    let tokens = json!([
+        {"token": ROOT, "principal": "root", "read": ["*"], "write": ["*"], "delete": ["*"]},
+        {"token": WRITER, "principal": "agent", "write": ["*"]},
+    ]);
+    let path = data.path().join("tokens.json");
+    std::fs::write(&path, tokens.to_string()).unwrap();
+    let server = Server::start(&data.path().join("data"), &["--tokens", path.to_str().unwrap()]);
+    let bulk = |token: &str, actions: &[(&str, u32, &str)]| {
+        let action = |(action, id, line): &(&str, u32, &str)| {
+            let document = json!({"message": line, "kubernetes": {"namespace": "shop"}});
+            format!("{}\n{document}\n", json!({*action: {"_id": id}}))
+        };
+        let (head, body) =
+            (NDJSON.to_owned() + &head(token, ""), String::from_iter(actions.iter().map(action)));
+        let response: Value =
+            serde_json::from_slice(&post(server.http, "/_bulk", &head, body.as_bytes()).1).unwrap();
+        let status =
+            |(at, (action, ..)): (usize, &(&str, _, _))| response["items"][at][*action]["status"].clone();
+        Value::from_iter(actions.iter().enumerate().map(status))
+    };
+    let stored = || lines(&server, &head(ROOT, ""), r#"{namespace="shop"}"#).unwrap();
+    wait_until("storage version 2", || bulk(WRITER, &[("create", 1, "first")]) == json!([201]));
+    let actions = [("create", 1, "a"), ("index", 1, "b"), ("index", 2, "second"), ("create", 2, "c")];
+    assert_eq!(bulk(WRITER, &actions), json!([409, 409, 201, 409]));
+    assert_eq!(bulk(ROOT, &[("create", 1, "d")]), json!([409]));
+    assert_eq!(stored(), ["first", "second"]);
+    assert_eq!(bulk(ROOT, &[("index", 1, "replaced")]), json!([201]));
+    assert_eq!(stored(), ["replaced", "second"]);
+}
+
+#[test]
+fn a_booking_date_or_a_distant_timestamp_yields_to_the_arrival() {
+    let data = tempfile::tempdir().unwrap();
+    let server = Server::start(data.path(), &["--default-namespace", "shop"]);
+    let body = concat!(
+        "{\"create\":{}}\n{\"msg\":\"booked\",\"date\":\"2020-03-02\"}\n",
+        "{\"create\":{}}\n{\"message\":\"ahead\",\"@timestamp\":\"2100-01-01T00:00:00Z\"}\n",
+    );
+    assert!(text(&post(server.http, "/_bulk", NDJSON, body.as_bytes()).1).contains(r#""errors":false"#));
+    assert_eq!(lines(&server, "", r#"{namespace="shop"}"#).unwrap().len(), 2, "both are in the last hour");
+    let stated = r#"{namespace="shop"} | time_unix_nano="4102444800000000000""#;
+    assert_eq!(lines(&server, "", stated).unwrap(), ["ahead"]);
+}
+
+#[test]
 fn options_separate_tenants_and_accept_records_without_a_namespace() {
     let data = tempfile::tempdir().unwrap();
     let server = Server::start(
@@ -281,7 +352,7 @@ fn a_repeat_of_a_partly_rejected_push_adds_the_rejected_lines() {
 #[test]
 fn a_tenant_cannot_be_imitated_and_has_its_own_document_ids() {
     let data = tempfile::tempdir().unwrap();
-    let server = Server::start(&data.path().join("data"), &["--flush-interval-ms", "10"]);
+    let server = Server::start(&data.path().join("data"), &["--merge-tenants", "--flush-interval-ms", "10"]);
     wait_for_storage_version_2(&server);
     let tenant = |name: &str| format!("x-scope-orgid: {name}\r\n");
     for name in ["east", "east", "west"] {

@@ -164,7 +164,8 @@ fn the_elasticsearch_client_gets_a_result_for_each_document_and_can_repeat_them(
     let output = python.output().expect("xtask/scripts/test-tools.sh has installed the client");
     assert_eq!(
         text(&output.stdout),
-        "2 ('2', 400, 'invalid_namespace')\n".repeat(2) + "401\n",
+        "2 ('2', 400, 'invalid_namespace')\n0 ('1', 409, 'version_conflict_engine_exception') \
+         ('2', 400, 'invalid_namespace') ('3', 409, 'version_conflict_engine_exception')\n401\n",
         "{}",
         text(&output.stderr)
     );

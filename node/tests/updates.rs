@@ -175,6 +175,25 @@ async fn a_duplicate_neither_deletes_a_later_version_nor_restores_its_own() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn concurrent_inserts_keep_the_version_that_is_committed_first() {
+    let cluster = cluster(StorageVersion::V4);
+    let fast = start(&cluster, "ingest", 1).await;
+    let (slow, store) = start_faulty(&cluster).await;
+    let insert = |body| [IncomingEntry { is_insert: true, ..entry("a", body) }];
+    fast.write([entry("", "creates the namespace")]).await;
+    // The slow insert has passed the check for its id when the other is committed.
+    store.inject(FaultRule::new(FaultEffect::Delay(Duration::from_millis(300))).on(StoreOperation::Put));
+    let (late, early) = tokio::join!(biased; slow.write(insert("late")), fast.write(insert("early")));
+    let index = |receipt: &siltstone_ingest::WriteReceipt| receipt.token.map(|token| token.index);
+    let is_early_first = early.accepted == 1 && (late.accepted == 0 || index(&early) < index(&late));
+    assert_eq!(counts(&fast, &["early", "late"]).await, if is_early_first { [1, 0, 2] } else { [0, 1, 2] });
+
+    let keyed =
+        async || fast.try_write(Some(1), [IncomingEntry { is_insert: true, ..entry("b", "b") }]).await;
+    assert_eq!((keyed().await.unwrap().accepted, keyed().await.unwrap().duplicates), (1, 1));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_failed_lookup_fails_only_its_own_request() {
     let cluster = cluster(StorageVersion::V2);
     let first = start(&cluster, "ingest,build", 1).await;

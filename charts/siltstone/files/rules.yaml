@@ -61,12 +61,14 @@ groups:
           runbook_url: docs/guides/troubleshooting.md#siltstonewritesforbidden
 
       - alert: SiltstoneWritesLimited
-        expr: sum by (namespace, search_cluster, level, target) (rate(siltstone_indexer_write_limit_rejections_total[5m])) > 0
+        expr: |
+          sum by (namespace, search_cluster, level, target) (rate(siltstone_indexer_write_limit_rejections_total[5m])) > 0
+            or sum by (namespace, search_cluster, level, target) (rate(siltstone_indexer_write_limit_exceeded_total[5m])) > 0
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: The {{ $labels.level }} limit of {{ or $labels.target "the indexers" }} has been rejecting writes for 15 minutes
-          description: Senders to {{ $labels.namespace }}/{{ $labels.search_cluster }} retry, and lose entries when their queues are full.
+          summary: The {{ $labels.level }} limit of {{ or $labels.target "the indexers" }} has been exceeded for 15 minutes
+          description: Writes to {{ $labels.namespace }}/{{ $labels.search_cluster }} are delayed, stored as debt or, with the policy drop, discarded.
           runbook_url: docs/guides/troubleshooting.md#siltstonewriteslimited
 
       - alert: SiltstoneStorageQuotaNearlyFull

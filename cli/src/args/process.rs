@@ -148,6 +148,10 @@ pub(crate) struct PortArgs {
     /// keep several clusters apart.
     #[arg(long, env = "SILTSTONE_TENANT_NAMESPACES")]
     pub tenant_namespaces: bool,
+    /// Let several X-Scope-OrgID tenants write to one namespace, whose readers then see the entries of all.
+    /// Default: a namespace accepts only its first tenant.
+    #[arg(long, env = "SILTSTONE_MERGE_TENANTS")]
+    pub merge_tenants: bool,
     /// JSON file that configures authentication tokens and their permissions. A non-loopback listen address
     /// requires this or --access.
     #[arg(long, env = "SILTSTONE_TOKENS", value_name = "FILE")]
@@ -199,6 +203,7 @@ impl Default for PortArgs {
             upgrade_delay: None,
             default_namespace: None,
             tenant_namespaces: false,
+            merge_tenants: false,
             tokens: None,
             access: None,
             oidc: OidcArgs::default(),

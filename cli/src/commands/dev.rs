@@ -60,6 +60,7 @@ async fn start_on(node: NodeConfig, ports: &PortArgs, group_tls: &TlsArgs) -> Re
         audit: ports.audit.config(),
         namespaces: siltstone_node::NamespacePolicy {
             prefix_with_tenant: ports.tenant_namespaces,
+            merge_tenants: ports.merge_tenants,
             default_namespace: ports.default_namespace.clone(),
         },
         ..ProcessConfig::new(node, ports.listen)

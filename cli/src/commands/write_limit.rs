@@ -118,6 +118,8 @@ enum PolicyArg {
     Retry,
     /// Reject it immediately.
     Reject,
+    /// Discard its entries, after a burst of one minute. Imports slow down instead.
+    Drop,
 }
 
 #[derive(ValueEnum, Clone, Copy, Debug)]

@@ -198,7 +198,9 @@ tests:
     interval: 30s
     input_series:
       - series: 'siltstone_indexer_write_limit_rejections_total{namespace="obs", search_cluster="logs", level="namespace", target="shop"}'
-        values: 0+9x60
+        values: 0+9x20 180x40
+      - series: 'siltstone_indexer_write_limit_exceeded_total{namespace="obs", search_cluster="logs", level="namespace", target="shop"}'
+        values: 0x20 0+9x40
       - {series: 'siltstone_indexer_storage_quota_ratio{namespace="obs", search_cluster="logs", target="shop"}', values: 0.95x60}
     alert_rule_test:
       - alertname: SiltstoneWritesLimited
@@ -206,8 +208,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, namespace: obs, search_cluster: logs, level: namespace, target: shop}
             exp_annotations:
-              summary: The namespace limit of shop has been rejecting writes for 15 minutes
-              description: Senders to obs/logs retry, and lose entries when their queues are full.
+              summary: The namespace limit of shop has been exceeded for 15 minutes
+              description: Writes to obs/logs are delayed, stored as debt or, with the policy drop, discarded.
               runbook_url: docs/guides/troubleshooting.md#siltstonewriteslimited
       - alertname: SiltstoneStorageQuotaNearlyFull
         eval_time: 20m

@@ -4,6 +4,7 @@
 
 mod senders;
 
+use crate::grafana::loki_request;
 use crate::support::indexers::Indexers;
 use crate::support::{Server, text, wait_until};
 use serde_json::{Value, json};
@@ -178,38 +179,93 @@ fn limit_rejects_its_namespace_retryably_without_affecting_others() {
     }
 }
 
-#[test]
-fn mixed_request_stores_other_namespaces_and_counts_the_limited_one() {
-    let dir = tempfile::tempdir().unwrap();
-    let server = Server::start(dir.path(), &FLAGS);
-    server.ok(&words("write-limit set namespace -n slow --entries-per-s 1"));
-    server.ok(&words("write-limit set storage -n full --bytes 1"));
-    assert!(passes(&server, ("slow", "web"), "") && passes(&server, ("full", "web"), ""));
-
-    let otlp = send(&server, &[("slow", "web"), ("shop", "web"), ("full", "web")], 2);
-    assert!(otlp.starts_with("HTTP/1.1 200") && otlp.contains(r#""rejectedLogRecords":4"#), "{otlp}");
+fn push(server: &Server, namespaces: &[&str]) -> String {
     let stream =
         |namespace| json!({"stream": {"namespace": namespace}, "values": [["1766574000000000000", "paid"]]});
-    let loki =
-        post(&server, "/loki/api/v1/push", &json!({"streams": [stream("slow"), stream("shop")]}).to_string());
-    assert!(loki.starts_with("HTTP/1.1 400") && loki.contains("namespace limit"), "{loki}");
+    post(
+        server,
+        "/loki/api/v1/push",
+        &json!({"streams": Vec::from_iter(namespaces.iter().map(stream))}).to_string(),
+    )
+}
+
+fn bulk(server: &Server, namespaces: &[&str]) -> String {
     let document = |namespace| {
         format!(
-            "{}\n{}\n",
-            json!({"create": {}}),
+            "{{\"create\":{{}}}}\n{}\n",
             json!({"message": "paid", "kubernetes": {"namespace": namespace}})
         )
     };
-    let bulk = post(&server, "/logs/_bulk", &["slow", "shop"].map(document).concat());
-    assert!(
-        bulk.starts_with("HTTP/1.1 200")
-            && bulk.contains(r#""status":429"#)
-            && bulk.contains(r#""status":201"#),
-        "{bulk}"
-    );
-    assert_eq!(["shop", "slow", "full"].map(|namespace| count(&server, namespace)), [4, MANY, MANY]);
+    post(server, "/logs/_bulk", &String::from_iter(namespaces.iter().map(document)))
+}
 
-    assert_eq!((dropped(&server, "write_limit", "slow"), dropped(&server, "storage_quota", "full")), (3, 2));
+/// The standard error of a count, which has its hints.
+fn hints(server: &Server, namespace: &str, query: &str) -> String {
+    text(&server.cli(&["count", "-n", namespace, query]).stderr)
+}
+
+#[test]
+fn a_shared_request_is_stored_as_debt_in_every_protocol() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = Server::start(dir.path(), &FLAGS);
+    for (name, policy) in [("slow", "retry"), ("strict", "reject")] {
+        server
+            .ok(&words(&format!("write-limit set namespace -n {name} --entries-per-s 1 --policy {policy}")));
+        for _ in 0..2 {
+            let otlp = send(&server, &[(name, "web"), ("shop", "web")], MANY);
+            assert!(otlp.starts_with("HTTP/1.1 200") && !otlp.contains("rejected"), "{otlp}");
+        }
+        let (loki, bulk) = (push(&server, &[name, "shop"]), bulk(&server, &[name, "shop"]));
+        assert!(loki.starts_with("HTTP/1.1 204") && bulk.contains(r#""errors":false"#), "{loki} {bulk}");
+        assert!(!passes(&server, (name, "web"), "namespace limit"), "its own requests pay the debt");
+        assert_eq!((count(&server, name), dropped(&server, "write_limit", name)), (2 * MANY + 2, 0));
+        let labels = format!("{{level=\"namespace\",target=\"{name}\"}}");
+        assert!(metric(&server, &format!("write_limit_exceeded_total{labels}")) >= 3.0);
+        assert_eq!(metric(&server, &format!("write_limit_held_seconds_total{labels}")), 0.0);
+    }
+    assert_eq!(count(&server, "shop"), 4 * MANY + 4);
+}
+
+#[test]
+fn results_report_the_period_in_which_a_quota_a_sample_or_drop_discarded_entries() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = Server::start(dir.path(), &FLAGS);
+    wait_until("storage version 4", || {
+        server
+            .cli(&words("write-limit set namespace -n slow --entries-per-s 1 --policy drop"))
+            .status
+            .success()
+    });
+    server.ok(&words("write-limit set storage -n full --bytes 1"));
+    server.ok(&words("ingest-rule create -n sampled few paid --sample 10"));
+    for name in ["slow", "full", "sampled"] {
+        assert!(passes(&server, (name, "web"), ""));
+    }
+
+    let otlp = send(&server, &[("slow", "web"), ("shop", "web"), ("full", "web")], 2);
+    assert!(otlp.starts_with("HTTP/1.1 200") && otlp.contains(r#""rejectedLogRecords":4"#), "{otlp}");
+    for response in [push(&server, &["slow"]), bulk(&server, &["slow"])] {
+        assert!(response.contains("entries discarded") && !response.contains("retry"), "{response}");
+    }
+    assert_eq!(["shop", "slow", "full"].map(|namespace| count(&server, namespace)), [2, MANY, MANY]);
+    assert_eq!((dropped(&server, "write_limit", "slow"), dropped(&server, "storage_quota", "full")), (4, 2));
+
+    let causes = [("slow", "policy drop"), ("full", "storage quota"), ("sampled", "sampling rule")];
+    let is_reported = |server: &Server, (name, cause): (&str, &str)| {
+        hints(server, name, "*").contains(&format!("{cause} discarded entries of {name} between"))
+    };
+    wait_until("the hints", || causes.iter().all(|cause| is_reported(&server, *cause)));
+    let pushed = "entries of slow between 2025-12-24T11:00:00Z and 2025-12-24T11:01:00Z";
+    let query = [("query", r#"{namespace="slow"}"#), ("start", "1766570000"), ("end", "1766580000")];
+    wait_until("Loki's warning", || loki_request(&server, "query_range", "", &query).1.contains(pushed));
+    server.kill();
+
+    let server = Server::start(dir.path(), &FLAGS);
+    assert!(causes.iter().all(|cause| is_reported(&server, *cause)), "the periods survive a restart");
+    assert!(hints(&server, "slow", "timestamp<2026-01-01").contains(pushed));
+    for (name, query) in [("shop", "*"), ("full", "timestamp<2026-01-01"), ("slow", "timestamp<2025-01-01")] {
+        assert!(!hints(&server, name, query).contains("discarded"), "{name} {query}");
+    }
 }
 
 #[test]

@@ -100,7 +100,7 @@ fn the_collector_loses_nothing_over_grpc_and_http() {
 
 #[test]
 #[ignore = "needs tools/otelcol"]
-fn managed_collector_delays_only_the_limited_namespace_and_counts_what_exceeds_its_backlog() {
+fn managed_collector_delays_only_the_limited_namespace_and_stores_what_exceeds_its_backlog() {
     let dir = tempfile::tempdir().unwrap();
     let server = Server::start(&dir.path().join("data"), &FLAGS);
     server.ok(&words("write-limit set namespace -n slow --entries-per-s 1"));
@@ -141,12 +141,11 @@ fn managed_collector_delays_only_the_limited_namespace_and_counts_what_exceeds_i
             count(&server, "shop") >= (round + 1) * round_lines
         });
     }
-    wait_until("the backlog overflows", || dropped(&server, "write_limit", "slow") > 0);
-    assert_eq!(count(&server, "slow"), super::MANY);
-    server.ok(&words("write-limit unset namespace -n slow"));
     let stored = || count(&server, "slow") - super::MANY;
-    let accounted = || stored() + dropped(&server, "write_limit", "slow");
-    wait_until("the limited lines arrive", || accounted() >= 2 * round_lines);
-    assert_eq!((count(&server, "shop"), accounted()), (2 * round_lines, 2 * round_lines));
-    assert!(stored() > round_lines);
+    wait_until("the backlog overflows", || stored() > 0);
+    assert!(stored() < round_lines, "the backlog is delayed");
+    server.ok(&words("write-limit unset namespace -n slow"));
+    wait_until("the limited lines arrive", || stored() >= 2 * round_lines);
+    assert_eq!((count(&server, "shop"), stored()), (2 * round_lines, 2 * round_lines));
+    assert_eq!(dropped(&server, "write_limit", "slow"), 0);
 }

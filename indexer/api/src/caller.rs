@@ -62,15 +62,16 @@ impl AuthenticatedCaller {
         self.scope(target).await
     }
 
-    /// Adds the permission to delete, if some of the entries replace shards.
+    /// Adds the permission to delete, if some of the entries are updates.
     pub(super) async fn write_permissions(
         &self,
         writes: WriteScope,
         entries: &[IncomingEntry],
     ) -> Result<WritePermissions, AuthError> {
-        let replacing = entries.iter().filter(|incoming| incoming.replaces_shard());
+        let replacing = entries.iter().filter(|incoming| incoming.is_update());
+        let names: BTreeSet<&str> = replacing.map(|incoming| incoming.entry.namespace.as_str()).collect();
         let names: BTreeSet<String> =
-            replacing.map(|incoming| incoming.entry.namespace.to_string()).collect();
+            names.into_iter().filter(|name| writes.may_write(name)).map(str::to_owned).collect();
         let deletes = match names.is_empty() {
             true => None,
             false => Some(self.delete_scope(AccessTarget::Namespaces(&names)).await?),

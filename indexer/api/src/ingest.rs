@@ -151,13 +151,13 @@ impl IngestService {
         let arrivals: Vec<IncomingEntry> = arrivals.collect();
         let permissions = caller.write_permissions(scope, &arrivals).await.map_err(status_of_auth)?;
         let (has_key, principal) = (key.is_some(), permissions.writes.principal());
-        let options = WriteOptions { key, digest: None, flush, memory };
+        let options = WriteOptions { key, flush, memory, ..WriteOptions::default() };
         let mut receipt =
             self.ingest.write_with(&permissions, options, arrivals).await.map_err(status_of_ingest)?;
         // With a key, a retry does not duplicate the namespaces that were stored.
         if has_key || receipt.accepted == 0 {
             let limited: Vec<_> =
-                receipt.rejections.extract_if(.., |rejected| rejected.reason.limit().is_some()).collect();
+                receipt.rejections.extract_if(.., |rejected| rejected.reason.is_retryable_limit()).collect();
             if let Some(error) = limited.first().and_then(|rejected| rejected.reason.limit()) {
                 self.rejections.note_retried(principal, agent, &limited);
                 return Err(status_of_limit(error));

@@ -311,6 +311,7 @@ mod tests {
                     reason,
                     namespace: (*namespace).to_owned(),
                     deployment: "web".to_owned(),
+                    timestamp_ns: None,
                 }
             };
             self.rejections.note(

@@ -21,6 +21,8 @@ pub struct NamespacePolicy {
     /// Whether a request with a tenant writes to `TENANT/NAMESPACE`, so that tenants can have different
     /// permissions and retention.
     pub prefix_with_tenant: bool,
+    /// Whether several tenants may write to one namespace, whose readers then see the entries of all.
+    pub merge_tenants: bool,
     /// The namespace of entries that have no valid one. Default: they are rejected.
     pub default_namespace: Option<String>,
 }
@@ -97,7 +99,7 @@ pub(crate) struct WriteOrigin {
     pub(crate) digest: Option<u128>,
     /// Set if the request may be deferred.
     pub(crate) queued: Option<QueuedRequest>,
-    /// Whether the sender retries single entries that a limit rejects.
+    /// Whether the sender retries single entries that a quota rejects.
     pub(crate) retries_entries: bool,
 }
 
@@ -151,8 +153,12 @@ mod tests {
             let claimed = vec![(TENANT_ATTRIBUTE.to_owned(), Value::Str("other".to_owned()))];
             let mut entry =
                 Entry { namespace: namespace.into(), attributes: claimed.into(), ..Entry::default() };
-            NamespacePolicy { prefix_with_tenant, default_namespace: default.map(str::to_owned) }
-                .assign(&mut entry, tenant);
+            NamespacePolicy {
+                prefix_with_tenant,
+                merge_tenants: false,
+                default_namespace: default.map(str::to_owned),
+            }
+            .assign(&mut entry, tenant);
             let found = entry
                 .attributes
                 .iter()

@@ -55,6 +55,11 @@ impl WriteLimitCall<'_> {
         let mut wire = request.limit.unwrap_or_default();
         let target = self.authorized(wire.target.take().unwrap_or_default()).await?;
         let limit = limit_of(target.level, &wire)?;
+        if self.metadata.manifest().storage_version() < limit.policy.storage_version_min() {
+            return Err(Status::failed_precondition(
+                "the policy drop requires storage version 4: upgrade all servers, then raise it",
+            ));
+        }
         if exceeds_index_limits(self.metadata.manifest().write_limits().map(|(other, _)| other), &target) {
             return Err(invalid(&format!(
                 "namespace {:?} already has {OWNED_INDEX_LIMITS_MAX} index limits; unset one first",

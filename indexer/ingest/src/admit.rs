@@ -29,8 +29,10 @@ pub struct AdmittedEntry {
     pub timestamp_ns: i64,
     /// Flags set during admission.
     pub flags: EntryFlags,
-    /// Whether it replaces the entries with its id, which is then its last attribute.
+    /// Whether it has an id, which is then its last attribute.
     pub has_id: bool,
+    /// Whether an existing entry with its id is kept instead of being replaced.
+    pub is_insert: bool,
 }
 
 impl AdmittedEntry {
@@ -64,13 +66,15 @@ pub struct IncomingEntry {
     pub observed_ns: Option<i64>,
     /// If not empty, the entry replaces the one with the same id in its namespace.
     pub id: String,
+    /// Whether the entry is rejected instead if its id exists, as it is without permission to delete.
+    pub is_insert: bool,
 }
 
 impl IncomingEntry {
-    /// Whether its id is its shard's URI, which requires permission to delete.
+    /// Whether it is meant to replace other entries, which requires permission to delete.
     #[must_use]
-    pub fn replaces_shard(&self) -> bool {
-        is_shard_uri(&self.entry, &self.id)
+    pub const fn is_update(&self) -> bool {
+        !self.id.is_empty() && !self.is_insert
     }
 }
 
@@ -79,8 +83,14 @@ impl IncomingEntry {
 pub struct WritePermissions {
     /// The namespaces that it may write to.
     pub writes: WriteScope,
-    /// Needed only if an entry [replaces a shard](IncomingEntry::replaces_shard).
+    /// Needed only if an entry [is an update](IncomingEntry::is_update).
     pub deletes: Option<DeleteScope>,
+}
+
+impl WritePermissions {
+    fn may_delete(&self, namespace: &str) -> bool {
+        self.deletes.as_ref().is_some_and(|scope| scope.may_delete(namespace))
+    }
 }
 
 impl From<WriteScope> for WritePermissions {
@@ -91,7 +101,7 @@ impl From<WriteScope> for WritePermissions {
 
 impl From<Entry> for IncomingEntry {
     fn from(entry: Entry) -> Self {
-        Self { entry, observed_ns: None, id: String::new() }
+        Self { entry, observed_ns: None, id: String::new(), is_insert: false }
     }
 }
 
@@ -124,17 +134,18 @@ where
         if !rules.keeps(&mut arrival, arrived_ns.wrapping_add(index as i64))? {
             continue;
         }
-        let IncomingEntry { mut entry, observed_ns, id } = arrival;
+        let IncomingEntry { mut entry, observed_ns, id, is_insert } = arrival;
         keep_last_of_each_name(&mut entry.attributes);
         fit(&mut entry);
         let has_id = !id.is_empty();
+        let is_insert = has_id && (is_insert || !permissions.may_delete(&entry.namespace));
         if has_id {
             // Added last, so that it is neither truncated nor moved to the overflow.
             entry.attributes.retain(|(name, _)| name != ID_ATTRIBUTE);
             entry.attributes.push((ID_ATTRIBUTE.to_owned(), Value::Str(id)));
         }
         let (timestamp_ns, flags) = stamp(entry.timestamp_ns, observed_ns, arrived_ns);
-        admitted.push((index, AdmittedEntry { entry, timestamp_ns, flags, has_id }));
+        admitted.push((index, AdmittedEntry { entry, timestamp_ns, flags, has_id, is_insert }));
     }
     Ok((admitted, rejections))
 }
@@ -147,8 +158,7 @@ fn rejection_reason(permissions: &WritePermissions, entry: &Entry, id: &str) -> 
         return Some(RejectReason::NotAllowed(shown(&entry.namespace)));
     }
     // This also removes entries that were written without an id, and so without consent to be replaced.
-    let may_delete = || permissions.deletes.as_ref().is_some_and(|scope| scope.may_delete(&entry.namespace));
-    if is_shard_uri(entry, id) && !may_delete() {
+    if is_shard_uri(entry, id) && !permissions.may_delete(&entry.namespace) {
         return Some(RejectReason::ReplaceNotAllowed(shown(&entry.namespace)));
     }
     if id.len() > ID_BYTES_MAX {

@@ -258,7 +258,8 @@ impl Appender {
             }
             if let Some(id) = admitted.id() {
                 let address = RowAddress::new(chunk.id, chunk.next_offset.into());
-                with_ids.push(IdRow { id: id.to_owned(), is_shard: admitted.is_shard_update(), address });
+                let (is_shard, is_insert) = (admitted.is_shard_update(), admitted.is_insert);
+                with_ids.push(IdRow { id: id.to_owned(), is_shard, is_insert, address });
             }
             chunk.push(&row, batch, index, builders);
             let bytes = row.body.len()

@@ -12,6 +12,7 @@ fn batch(namespace: u32, key: Option<ClientKey>, bodies: usize) -> ClientBatch {
             timestamp_ns: 0,
             flags: EntryFlags::default(),
             has_id: false,
+            is_insert: false,
         })
         .collect();
     ClientBatch { namespace: NamespaceId(namespace), key, entries }

@@ -11,7 +11,13 @@ fn shards(namespace: NamespaceId, producer: &str, sequence: u64, count: usize) -
     let entry = |number: usize| {
         let attributes = vec![(SHARD_URI_ATTRIBUTE.to_owned(), Value::Str(format!("s3://logs/{number}")))];
         let entry = Entry { body: b"shard".into(), attributes: attributes.into(), ..Entry::default() };
-        AdmittedEntry { entry, timestamp_ns: number as i64, flags: EntryFlags::default(), has_id: false }
+        AdmittedEntry {
+            entry,
+            timestamp_ns: number as i64,
+            flags: EntryFlags::default(),
+            has_id: false,
+            is_insert: false,
+        }
     };
     let key = ClientKey { principal: "local".into(), producer: producer.into(), sequence };
     ClientBatch { namespace, key: Some(key), entries: (0..count).map(entry).collect() }

@@ -23,11 +23,19 @@ pub struct RejectedEntry {
     pub namespace: String,
     /// Its workload, or empty if unknown.
     pub deployment: String,
+    /// Its timestamp, if a limit rejected it.
+    pub timestamp_ns: Option<i64>,
 }
 
 impl RejectedEntry {
     pub(super) fn new(index: usize, entry: &Entry, reason: RejectReason) -> Self {
-        Self { index, reason, namespace: shown(&entry.namespace), deployment: entry.deployment.to_string() }
+        Self {
+            index,
+            reason,
+            namespace: shown(&entry.namespace),
+            deployment: entry.deployment.to_string(),
+            timestamp_ns: None,
+        }
     }
 }
 
@@ -67,6 +75,10 @@ pub enum RejectReason {
     IdUnsupported,
     /// The id is a shard's URI, and the caller may not delete in the namespace.
     ReplaceNotAllowed(String),
+    /// An entry with its id exists, and this one may not replace it.
+    IdExists,
+    /// The namespace is reserved for another Loki tenant.
+    OtherTenant(String),
     /// A write limit or the storage quota of its namespace. Unlike the others, this passes by itself.
     Limited(Arc<LimitError>),
 }
@@ -89,6 +101,8 @@ impl RejectReason {
             Self::OlderThanRetention(..) => "older_than_retention",
             Self::IdTooLong(_) => "id_too_long",
             Self::IdUnsupported => "id_unsupported",
+            Self::IdExists => "id_exists",
+            Self::OtherTenant(_) => "other_tenant",
             Self::Limited(error) => error.code(),
         }
     }
@@ -97,6 +111,12 @@ impl RejectReason {
     #[must_use]
     pub fn limit(&self) -> Option<&LimitError> {
         if let Self::Limited(error) = self { Some(error) } else { None }
+    }
+
+    /// Whether a limit rejected the entry, and a retry may succeed.
+    #[must_use]
+    pub fn is_retryable_limit(&self) -> bool {
+        matches!(self.limit(), Some(LimitError::Rate { .. } | LimitError::Quota { .. }))
     }
 }
 
@@ -147,6 +167,16 @@ impl fmt::Display for RejectReason {
             }
             Self::Limited(error) => error.fmt(f),
             Self::IdTooLong(bytes) => write!(f, "the id has {bytes} bytes, the limit is {ID_BYTES_MAX}"),
+            Self::IdExists => f.write_str(
+                "an entry with this id exists and was kept: replacing it requires permission to delete and, \
+                 in _bulk, the action index",
+            ),
+            Self::OtherTenant(name) => write!(
+                f,
+                "namespace {name:?} belongs to another tenant: separate the tenants with \
+                 --tenant-namespaces, or share namespaces with --merge-tenants (in a SearchCluster, under \
+                 spec.indexers)"
+            ),
             Self::IdUnsupported => f.write_str(
                 "an entry with an id requires storage version 2: upgrade all servers, then raise the \
                  storage version",

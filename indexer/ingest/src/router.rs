@@ -10,7 +10,7 @@ use super::forward::{FORWARD_BYTES_MAX, ForwardError, Forwarder};
 use super::inbox::{AdmittedRequest, WriterInbox};
 use super::placement::{WriterCounts, choose};
 use super::writer::WriteOutcome;
-use crate::limits::{Admission, Hold, LimitError, WriteLimiter};
+use crate::limits::{Admission, Hold, LimitError, SenderRetry, WriteLimiter};
 use crate::metrics::IngestMetrics;
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
@@ -57,6 +57,7 @@ impl WriteRouter {
     pub(super) async fn write(
         &self,
         delivery: AdmittedRequest,
+        retry: SenderRetry<'_>,
     ) -> Result<(WriteOutcome, Vec<(NamespaceId, LimitError)>), IngestError> {
         let (until, bytes) = (delivery.until, delivery.memory.as_ref().map_or(0, |memory| memory.bytes()));
         let mut parts = self.split(delivery, &[]);
@@ -65,8 +66,10 @@ impl WriteRouter {
             batches.extend(part.batches.iter().map(|batch| (to.as_ref(), &**batch)));
         }
         let manifest = self.forwarder.metadata.manifest();
-        let Admission { rejected, hold } =
-            self.limiter.admit(manifest, batches, bytes, |target| self.add_shard_if_full(target)).await?;
+        let Admission { rejected, hold } = self
+            .limiter
+            .admit(manifest, batches, bytes, retry, |target| self.add_shard_if_full(target))
+            .await?;
         let is_held = |batch: &mut Arc<ClientBatch>| {
             hold.as_ref().is_some_and(|hold| hold.namespaces.contains(&batch.namespace))
         };

@@ -7,7 +7,7 @@ use crate::metrics::IngestMetrics;
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 use siltstone_core::CommitIndex;
-use siltstone_format::manifest::{IngestRule, Manifest, RuleSource, original_namespace};
+use siltstone_format::manifest::{IngestRule, Manifest, RuleAction, RuleSource, original_namespace};
 use siltstone_rules::{RuleEffect, RuleRun, RuleSet};
 use std::sync::Arc;
 
@@ -78,12 +78,15 @@ fn has_rules(manifest: &Manifest, namespace: &str) -> bool {
     RuleSource::ALL.iter().any(|source| manifest.ingest_rules(*source, namespace).is_some())
 }
 
+/// The first and the last timestamp of some entries.
+type PeriodNs = (i64, i64);
+
 /// The rules for one request.
 pub(crate) struct RequestRules<'a> {
     cache: &'a RuleCache,
     manifest: Manifest,
     has_rules: bool,
-    runs: FxHashMap<String, Option<(Arc<NamespaceRules>, RuleRun)>>,
+    runs: FxHashMap<String, Option<(Arc<NamespaceRules>, RuleRun, PeriodNs)>>,
     dropped: u64,
 }
 
@@ -97,30 +100,46 @@ impl<'a> RequestRules<'a> {
         has_rules(&self.manifest, original_namespace(namespace))
     }
 
-    /// Returns whether an entry is kept, and masks it. `salt` differs between entries.
+    /// Returns whether an entry is kept, and masks it. `salt` is the time of arrival, varied between entries.
     pub(crate) fn keeps(&mut self, arrival: &mut IncomingEntry, salt: i64) -> Result<bool, IngestError> {
         if !self.has_rules {
             return Ok(true);
         }
-        let IncomingEntry { entry, observed_ns, id } = arrival;
+        let IncomingEntry { entry, observed_ns, id, .. } = arrival;
         let run = match self.runs.get_mut(&*entry.namespace) {
             Some(run) => run,
             None => {
                 // The backlog of a deleted namespace must be masked too.
                 let rules = self.cache.get(&self.manifest, original_namespace(&entry.namespace))?;
-                let run = rules.map(|rules| (rules.clone(), RuleRun::new(&rules.set)));
+                let run = rules.map(|rules| (rules.clone(), RuleRun::new(&rules.set), (i64::MAX, i64::MIN)));
                 self.runs.entry(entry.namespace.to_string()).or_insert(run)
             }
         };
-        let Some((rules, run)) = run else { return Ok(true) };
+        let Some((rules, run, discarded)) = run else { return Ok(true) };
         let is_kept = run.keeps(&rules.set, entry, id, observed_ns.unwrap_or(salt));
         self.dropped += u64::from(!is_kept);
+        if !is_kept {
+            let time_ns = entry.timestamp_ns.or(*observed_ns).unwrap_or(salt);
+            *discarded = (discarded.0.min(time_ns), discarded.1.max(time_ns));
+        }
         Ok(is_kept)
+    }
+
+    /// The namespaces in which a sampling rule discarded entries, and a period that covers those.
+    pub(crate) fn sampled(&self) -> Vec<(String, PeriodNs)> {
+        let sampled = self.runs.iter().filter_map(|(namespace, run)| {
+            let (rules, run, discarded) = run.as_ref()?;
+            let has_sampled = rules.counts.lock().iter().zip(&run.effects).any(|(count, effect)| {
+                effect.entries > 0 && matches!(count.rule.action, RuleAction::Sample(_))
+            });
+            has_sampled.then(|| (namespace.clone(), *discarded))
+        });
+        sampled.collect()
     }
 
     /// Adds the effects to the counters, and returns the number of discarded entries.
     pub(crate) fn finish(self, metrics: &IngestMetrics) -> u64 {
-        for (rules, run) in self.runs.into_values().flatten() {
+        for (rules, run, _) in self.runs.into_values().flatten() {
             for (count, effect) in rules.counts.lock().iter_mut().zip(run.effects) {
                 count.effect.entries += effect.entries;
                 count.effect.bytes += effect.bytes;

@@ -15,15 +15,17 @@ use super::rejection::{RejectReason, RejectedEntry};
 use super::router::WriteRouter;
 use super::updates::{IdResolver, RowFinder};
 use super::writer::{COMMAND_BYTES, WriteOutcome, Writer, WriterConfig, WriterParts};
-use crate::limits::LimitError;
+use crate::discards::DiscardRecorder;
+use crate::limits::{DeferNamespace, LimitError, SenderRetry};
 use crate::memory::WriteMemory;
 use crate::metrics::IngestMetrics;
 use crate::rules::{RequestRules, RuleCache, RuleCount};
+use crate::tenants;
 use rustc_hash::{FxHashMap, FxHashSet};
 use siltstone_core::{BatchId, Clock, CommitToken, Entry, EntryVector, ErrorKind, NamespaceId, SharedSort};
 use siltstone_format::command::{ClientKey, NAME_LEN_MAX, Rejection};
 use siltstone_format::manifest::{
-    Manifest, ProducerKey, Retention, SEQUENCE_WINDOW, StorageVersion, is_namespace_name,
+    DiscardCause, Manifest, ProducerKey, Retention, SEQUENCE_WINDOW, StorageVersion, is_namespace_name,
 };
 use siltstone_metadata_client::{ClientError, MetadataClient, MetadataClientExt};
 use siltstone_runtime::Runtime;
@@ -70,7 +72,7 @@ pub struct RequestKey {
 
 /// How a request is written.
 #[derive(Default)]
-pub struct WriteOptions {
+pub struct WriteOptions<'a> {
     pub key: Option<RequestKey>,
     /// For a request without a key: nothing is stored if a request with this digest was stored recently.
     /// Before storage version 2, the digest is ignored.
@@ -78,6 +80,10 @@ pub struct WriteOptions {
     /// Whether to flush immediately, for the last request of a source.
     pub flush: bool,
     pub memory: WriteMemory,
+    /// Set if the sender has a queue from which it retries the limited namespaces of a request.
+    pub defer: Option<DeferNamespace<'a>>,
+    /// The request's Loki tenant, unless tenants may share namespaces.
+    pub exclusive_tenant: Option<&'a str>,
 }
 
 /// The ingest role of an indexer.
@@ -91,8 +97,8 @@ struct NamespaceEntries {
     namespace: NamespaceId,
     /// Its part of the receipt, if accepted.
     accepted: AcceptedPart,
-    /// The positions of its entries in the request.
-    positions: Vec<usize>,
+    /// The positions of its entries in the request, with their timestamps.
+    positions: Vec<(usize, i64)>,
 }
 
 /// The dimensions of the vector fields declared during this request.
@@ -105,6 +111,7 @@ struct Inner {
     inbox: Arc<WriterInbox>,
     router: WriteRouter,
     rules: RuleCache,
+    discards: DiscardRecorder,
     counters: Arc<IngestMetrics>,
     usage: UsageTracker,
     /// The key of a batch that is never committed.
@@ -220,6 +227,7 @@ impl Ingest {
         Ok(Self {
             inner: Arc::new(Inner {
                 config,
+                discards: DiscardRecorder::start(metadata.clone()),
                 metadata,
                 clock,
                 inbox,
@@ -253,19 +261,31 @@ impl Ingest {
         WriteMemory::reserve(&self.inner.inbox.memory, bytes, spare_bytes).await
     }
 
-    /// Counts the entries among `rejections` that a limit rejected. Only the caller knows that their sender
+    /// Records the entries among `rejections` that a limit rejected. Only the caller knows that their sender
     /// will not retry them.
     pub fn count_limited_as_dropped(&self, rejections: &[RejectedEntry]) {
-        self.inner
-            .counters
-            .count_dropped(rejections.iter().filter(|rejection| rejection.reason.limit().is_some()));
+        let limited = || rejections.iter().filter(|rejection| rejection.reason.limit().is_some());
+        self.inner.counters.count_dropped(limited());
+        let mut periods = FxHashMap::default();
+        for RejectedEntry { namespace, reason, timestamp_ns, .. } in limited() {
+            let Some(time_ns) = *timestamp_ns else { continue };
+            let cause = match reason.limit() {
+                Some(LimitError::Quota { .. }) => DiscardCause::Quota,
+                _ => DiscardCause::RateLimit,
+            };
+            let (_, period) = periods.entry(namespace).or_insert((cause, (time_ns, time_ns)));
+            *period = (period.0.min(time_ns), period.1.max(time_ns));
+        }
+        for (namespace, (cause, period)) in periods {
+            self.inner.discards.note(namespace, cause, period);
+        }
     }
 
     /// Like [`write`](Self::write), with all options.
     pub async fn write_with<I>(
         &self,
         permissions: &WritePermissions,
-        options: WriteOptions,
+        options: WriteOptions<'_>,
         arrivals: I,
     ) -> Result<WriteReceipt, IngestError>
     where
@@ -283,13 +303,17 @@ impl Ingest {
     async fn take<I>(
         &self,
         permissions: &WritePermissions,
-        options: WriteOptions,
+        options: WriteOptions<'_>,
         arrivals: I,
     ) -> Result<WriteReceipt, IngestError>
     where
         I: IntoIterator<Item = IncomingEntry>,
     {
-        let WriteOptions { key, digest, flush, memory } = options;
+        let WriteOptions { key, digest, flush, memory, defer, exclusive_tenant } = options;
+        let retry = match key {
+            Some(_) => SenderRetry::Keyed,
+            None => defer.map_or(SenderRetry::Whole, SenderRetry::Deferred),
+        };
         let memory = memory.finish();
         let digest =
             digest.filter(|_| self.inner.metadata.manifest().storage_version() >= StorageVersion::V2);
@@ -299,7 +323,9 @@ impl Ingest {
         self.inner.inbox.check(key.is_some())?;
         let until = key.is_none().then(|| Instant::now() + self.inner.inbox.response_timeout);
         let mut rules = RequestRules::new(&self.inner.rules, self.inner.metadata.manifest());
-        let (admitted, mut rejections) = admit(permissions, &mut rules, arrivals, self.inner.clock.now_ns())?;
+        let (mut admitted, mut rejections) =
+            admit(permissions, &mut rules, arrivals, self.inner.clock.now_ns())?;
+        let sampled = rules.sampled();
         let dropped = rules.finish(&self.inner.counters);
         let is_in_order = key.as_ref().is_none_or(|key| key.is_in_order);
         let key = key.map(|key| ClientKey {
@@ -307,7 +333,12 @@ impl Ingest {
             producer: key.producer,
             sequence: key.sequence,
         });
-        let (batches, mut parts) = self.route(admitted, key.as_ref(), &mut rejections).await?;
+        self.reject_existing_ids(&mut admitted, key.as_ref(), &mut rejections).await?;
+        let (batches, mut parts) =
+            self.route(admitted, key.as_ref(), exclusive_tenant, &mut rejections).await?;
+        for (namespace, period) in sampled {
+            self.inner.discards.note(&namespace, DiscardCause::Sampling, period);
+        }
         let namespaces: Vec<_> = batches.iter().map(|batch| batch.namespace).collect();
         let check_known = || match &key {
             Some(key) if !is_in_order => self.check_known(key, &namespaces),
@@ -330,7 +361,7 @@ impl Ingest {
         let omitted =
             rejections.iter().filter(|rejection| written_to.contains(rejection.namespace.as_str())).count();
         let batches = with_digest(batches, digest, omitted);
-        let (written, limited) = self.hand_over(batches, flush, until, memory).await?;
+        let (written, limited) = self.hand_over(batches, flush, until, memory, retry).await?;
         if written.duplicates > 0 {
             // The manifest may have been stale during the earlier check.
             check_known()?;
@@ -345,8 +376,9 @@ impl Ingest {
                 }
                 None => continue,
             };
-            let rejection = |index: &usize| RejectedEntry {
-                index: *index,
+            let rejection = |&(index, timestamp_ns): &(usize, i64)| RejectedEntry {
+                index,
+                timestamp_ns: Some(timestamp_ns),
                 reason: reason.clone(),
                 namespace: namespace.clone(),
                 deployment: String::new(),
@@ -388,11 +420,40 @@ impl Ingest {
         self.inner.inbox.close_all().await
     }
 
+    /// Rejects the inserts whose ids exist. Those of a repeated request are left to count as duplicates.
+    async fn reject_existing_ids(
+        &self,
+        admitted: &mut Vec<(usize, AdmittedEntry)>,
+        key: Option<&ClientKey>,
+        rejections: &mut Vec<RejectedEntry>,
+    ) -> Result<(), IngestError> {
+        if !admitted.iter().any(|(_, admitted)| admitted.is_insert) {
+            return Ok(());
+        }
+        let manifest = self.inner.metadata.manifest();
+        let mut by_namespace: FxHashMap<&str, Vec<_>> = FxHashMap::default();
+        for positioned in admitted.iter().filter(|(_, admitted)| admitted.has_id) {
+            by_namespace.entry(positioned.1.entry.namespace.as_str()).or_default().push(positioned);
+        }
+        let mut conflicts = FxHashSet::default();
+        for (name, entries) in by_namespace {
+            let namespace = manifest.names.get(name);
+            if !key.zip(namespace).is_some_and(|(key, id)| is_known_duplicate(&manifest, *id, key)) {
+                conflicts.extend(self.inner.inbox.ids.conflicts(name, &entries).await?);
+            }
+        }
+        for (index, rejected) in admitted.extract_if(.., |(index, _)| conflicts.contains(index)) {
+            rejections.push(RejectedEntry::new(index, &rejected.entry, RejectReason::IdExists));
+        }
+        Ok(())
+    }
+
     /// Groups entries by namespace. An unknown namespace is created, or its entries are rejected.
     async fn route(
         &self,
         admitted: Vec<(usize, AdmittedEntry)>,
         key: Option<&ClientKey>,
+        tenant: Option<&str>,
         rejections: &mut Vec<RejectedEntry>,
     ) -> Result<(Vec<ClientBatch>, Vec<NamespaceEntries>), IngestError> {
         let (manifest, now_ns) = (self.inner.metadata.manifest(), self.inner.clock.now_ns());
@@ -407,14 +468,18 @@ impl Ingest {
         for run in admitted.chunk_by(|(_, left), (_, right)| left.entry.namespace == right.entry.namespace) {
             *counts.entry(run[0].1.entry.namespace.to_string()).or_default() += run.len();
         }
-        for (index, admitted) in admitted {
+        for (index, mut admitted) in admitted {
             if admitted.has_id && manifest.storage_version() < StorageVersion::V2 {
                 rejections.push(RejectedEntry::new(index, &admitted.entry, RejectReason::IdUnsupported));
                 continue;
             }
+            // An older writer would replace a concurrent entry. With its id as a mere attribute, both remain.
+            if admitted.is_insert && manifest.storage_version() < StorageVersion::V4 {
+                (admitted.has_id, admitted.is_insert) = (false, false);
+            }
             let name = admitted.entry.namespace.as_str();
             if !places.contains_key(name) {
-                let place = match self.namespace_id(&manifest, name).await? {
+                let place = match self.namespace_for(&manifest, name, tenant).await? {
                     Ok(namespace) => {
                         batches.push(ClientBatch {
                             namespace,
@@ -459,7 +524,7 @@ impl Ingest {
                         rejections.push(RejectedEntry::new(index, &admitted.entry, reason));
                         continue;
                     }
-                    parts[*place].positions.push(index);
+                    parts[*place].positions.push((index, admitted.timestamp_ns));
                     let part = &mut parts[*place].accepted;
                     part.entries += 1;
                     part.body_bytes += admitted.entry.body.len() as u64;
@@ -515,6 +580,22 @@ impl Ingest {
         Ok(None)
     }
 
+    /// Like `namespace_id`, and checks that the namespace is not another tenant's.
+    async fn namespace_for(
+        &self,
+        manifest: &Manifest,
+        name: &str,
+        tenant: Option<&str>,
+    ) -> Result<Result<NamespaceId, RejectReason>, IngestError> {
+        let found = self.namespace_id(manifest, name).await?;
+        if let (Ok(namespace), Some(tenant)) = (&found, tenant)
+            && !tenants::claim(self.inner.metadata.as_ref(), *namespace, tenant).await?
+        {
+            return Ok(Err(RejectReason::OtherTenant(name.to_owned())));
+        }
+        Ok(found)
+    }
+
     async fn namespace_id(
         &self,
         manifest: &Manifest,
@@ -556,12 +637,7 @@ impl Ingest {
             return (batches, None);
         };
         let manifest = self.inner.metadata.manifest();
-        let producer = ProducerKey { principal: key.principal, producer: key.producer };
-        let is_known = |batch: &ClientBatch| {
-            let state =
-                manifest.namespace(batch.namespace).and_then(|namespace| namespace.producers.get(&producer));
-            state.is_some_and(|state| state.is_duplicate(key.sequence))
-        };
+        let is_known = |batch: &ClientBatch| is_known_duplicate(&manifest, batch.namespace, &key);
         let (known, new): (Vec<_>, Vec<_>) = batches.into_iter().partition(is_known);
         let duplicates = known.iter().map(|batch| batch.entries.len() as u64).sum();
         (
@@ -578,6 +654,7 @@ impl Ingest {
         is_last: bool,
         until: Option<Instant>,
         memory: Option<Arc<Reservation>>,
+        retry: SenderRetry<'_>,
     ) -> Result<(WriteOutcome, Vec<(NamespaceId, LimitError)>), IngestError> {
         if batches.iter().map(|batch| command_bytes(&batch.key)).sum::<usize>() > COMMAND_BYTES {
             return Err(IngestError::TooManyNamespaces { namespaces: batches.len() });
@@ -592,9 +669,15 @@ impl Ingest {
             bytes if bytes > REQUEST_BYTES_MAX => {
                 Err(IngestError::TooLarge { bytes, bytes_max: REQUEST_BYTES_MAX })
             }
-            _ => self.inner.router.write(delivery).await,
+            _ => self.inner.router.write(delivery, retry).await,
         }
     }
+}
+
+fn is_known_duplicate(manifest: &Manifest, namespace: NamespaceId, key: &ClientKey) -> bool {
+    let producer = ProducerKey { principal: key.principal.clone(), producer: key.producer.clone() };
+    let state = manifest.namespace(namespace).and_then(|namespace| namespace.producers.get(&producer));
+    state.is_some_and(|state| state.is_duplicate(key.sequence))
 }
 
 fn check_key(key: &RequestKey) -> Result<(), IngestError> {

@@ -4,7 +4,11 @@
 //! and if it fails, only that request does. The second runs when the flush commits, where it delays all
 //! namespaces of the writer, and its result goes into the command. The metadata group rejects that if another
 //! writer has committed ids to the namespace since. Not handled here: searching ([`RowFinder`]).
+//!
+//! An insert is looked up once more, by the member that receives it, to reject it if its id exists. If the id
+//! is committed only after that, the insert is acknowledged and the earlier entry is kept.
 
+use super::admit::AdmittedEntry;
 use super::append::ClientBatch;
 use super::error::IngestError;
 use futures::future::{BoxFuture, try_join_all};
@@ -53,6 +57,7 @@ pub(crate) struct IdRow {
     pub id: String,
     /// See [`AdmittedEntry::is_shard_update`](crate::AdmittedEntry::is_shard_update).
     pub is_shard: bool,
+    pub is_insert: bool,
     pub address: RowAddress,
 }
 
@@ -79,6 +84,29 @@ impl IdResolver {
     /// When a request or a flush that starts now stops looking up ids.
     pub(super) fn deadline(&self) -> Instant {
         Instant::now() + self.retry_policy.unknown_outcome_max()
+    }
+
+    /// Returns the positions of the inserts whose id exists in the namespace or earlier among `entries`.
+    pub(super) async fn conflicts(
+        &self,
+        namespace: &str,
+        entries: &[&(usize, AdmittedEntry)],
+    ) -> Result<Vec<usize>, IngestError> {
+        let manifest = self.metadata.manifest();
+        let mut taken = FxHashSet::default();
+        if let Some(namespace) = manifest.names.get(namespace) {
+            let inserts = entries.iter().filter(|(_, admitted)| admitted.is_insert);
+            let ids = inserts.filter_map(|(_, admitted)| Some((admitted.id()?, false))).collect();
+            let versions = self.look_up(&manifest, *namespace, ids, self.deadline()).await?;
+            taken.extend(versions.into_keys().map(|(id, _)| id));
+        }
+        let mut positions = Vec::new();
+        for (position, admitted) in entries {
+            if admitted.id().is_some_and(|id| !taken.insert(id)) && admitted.is_insert {
+                positions.push(*position);
+            }
+        }
+        Ok(positions)
     }
 
     /// The first lookup. Estimates the number of chunks in which the batches replace rows.
@@ -207,13 +235,22 @@ impl IdResolver {
 }
 
 /// Returns the rows that each slice replaces: the committed `versions` of its ids, and those that precede it
-/// in the flush.
+/// in the flush. An insert whose id has a version replaces itself instead.
 fn replaced_rows<'a>(mut versions: Versions<'a>, batches: &[(u32, &'a IdBatch)]) -> Vec<(u32, DeletedRows)> {
     let mut replaced = BTreeMap::<u32, Vec<RowAddress>>::new();
     for (slice, batch) in batches {
         // How many of an id's rows this batch has replaced.
         let mut counts = FxHashMap::default();
         for row in &batch.rows {
+            if row.is_insert {
+                let earlier = versions.entry((&row.id, false)).or_default();
+                if earlier.is_empty() {
+                    earlier.push(row.address);
+                } else {
+                    replaced.entry(*slice).or_default().push(row.address);
+                }
+                continue;
+            }
             // Replacing a shard needs permission to delete, which was checked only for shards.
             for is_shard in std::iter::once(false).chain(row.is_shard.then_some(true)) {
                 let key = (row.id.as_str(), is_shard);
@@ -264,7 +301,9 @@ mod tests {
                 rows: ids
                     .iter()
                     .zip(&mut addresses)
-                    .map(|((id, is_shard), address)| IdRow { id: id.clone(), is_shard: *is_shard, address })
+                    .map(|((id, is_shard), address)| {
+                        IdRow { id: id.clone(), is_shard: *is_shard, is_insert: false, address }
+                    })
                     .collect(),
             });
             let batches: Vec<_> = batches.collect();

@@ -95,6 +95,13 @@ fn desired(
         settings: wanted(cluster, &log_namespaces)?
             .into_iter()
             .chain(index_limits.unwrap_or_default())
+            .map(|setting| {
+                if supports(StorageVersion::V4) {
+                    setting
+                } else {
+                    super::write_limits::without_drop(setting)
+                }
+            })
             .chain(rules)
             .chain(context.platform.separates_deletes.then(|| (SEPARATE_DELETE_KEY.to_owned(), vec![1])))
             .collect(),

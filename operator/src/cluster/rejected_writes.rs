@@ -17,7 +17,12 @@ const RECENT_MS: i64 = 5 * 60_000;
 
 /// The messages for each reason. They name neither sender nor namespace, because every team may read the
 /// status, and have no count, so that the status stays unchanged.
-const MESSAGES: [(&str, &str); 3] = [
+const MESSAGES: [(&str, &str); 4] = [
+    (
+        "other_tenant",
+        "writes of a second Loki tenant to a namespace were rejected in the last 5 minutes; set \
+         spec.indexers.tenantNamespaces or spec.indexers.mergeTenants",
+    ),
     (
         "write_limit",
         "writes were rejected in the last 5 minutes by a rate limit; `kubectl siltstone server-status` \

@@ -57,6 +57,8 @@ struct Indexer<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     tenant_namespaces: Option<bool>,
     #[serde(skip_serializing_if = "Option::is_none")]
+    merge_tenants: Option<bool>,
+    #[serde(skip_serializing_if = "Option::is_none")]
     logql_series: Option<i32>,
     #[serde(skip_serializing_if = "Option::is_none")]
     logql_lines: Option<i32>,
@@ -88,6 +90,11 @@ impl SpecDigests {
                 .indexers
                 .as_ref()
                 .and_then(|indexers| indexers.tenant_namespaces)
+                .filter(|is_set| *is_set),
+            merge_tenants: spec
+                .indexers
+                .as_ref()
+                .and_then(|indexers| indexers.merge_tenants)
                 .filter(|is_set| *is_set),
             logql_series: spec.indexers.as_ref().and_then(|indexers| indexers.logql_series),
             logql_lines: spec.indexers.as_ref().and_then(|indexers| indexers.logql_lines),

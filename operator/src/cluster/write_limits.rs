@@ -77,6 +77,17 @@ pub(super) fn bounded(mut index_limits: Settings) -> Settings {
     index_limits
 }
 
+/// Replaces the policy `drop` in a setting with `reject`. Indexers before storage version 4 would ignore the
+/// whole limit.
+pub(super) fn without_drop((key, value): (String, Vec<u8>)) -> (String, Vec<u8>) {
+    match WriteLimit::decode(&value) {
+        Ok(limit) if limit.policy == LimitPolicy::Drop => {
+            (key, WriteLimit { policy: LimitPolicy::Reject, ..limit }.encode())
+        }
+        _ => (key, value),
+    }
+}
+
 /// Whether a key is that of a limit which the cluster or this namespace owns.
 pub(super) fn is_managed_from(key: &str, namespace: &str) -> bool {
     LimitTarget::from_key(key)
@@ -109,10 +120,10 @@ fn rate_of(limit: &WriteRateLimit) -> WriteLimit {
     WriteLimit {
         entries: limit.entries_per_second.and_then(|entries| NonZeroU64::new(u64::try_from(entries).ok()?)),
         bytes: limit.bytes_per_second.as_deref().and_then(size_of_text),
-        policy: if limit.policy == Some(WritePolicy::Reject) {
-            LimitPolicy::Reject
-        } else {
-            LimitPolicy::Retry
+        policy: match limit.policy {
+            None | Some(WritePolicy::Retry) => LimitPolicy::Retry,
+            Some(WritePolicy::Reject) => LimitPolicy::Reject,
+            Some(WritePolicy::Drop) => LimitPolicy::Drop,
         },
     }
 }
@@ -125,6 +136,18 @@ fn size_of_text(size: &str) -> Option<NonZeroU64> {
 mod tests {
     use super::*;
     use serde_json::json;
+
+    #[test]
+    fn the_policy_drop_rejects_until_all_indexers_know_it() {
+        let setting = |policy| {
+            let limit =
+                WriteRateLimit { entries_per_second: Some(5), bytes_per_second: None, policy: Some(policy) };
+            index_setting(None, "prose", &limit).unwrap()
+        };
+        assert_eq!(WriteLimit::decode(&setting(WritePolicy::Drop).1).unwrap().policy, LimitPolicy::Drop);
+        assert_eq!(without_drop(setting(WritePolicy::Drop)), setting(WritePolicy::Reject));
+        assert_eq!(without_drop(setting(WritePolicy::Retry)), setting(WritePolicy::Retry));
+    }
 
     #[test]
     fn the_indexes_of_one_namespace_cannot_block_the_settings_of_others() {

@@ -218,6 +218,10 @@ pub struct Indexers {
     /// keep clusters apart. Default: false.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tenant_namespaces: Option<bool>,
+    /// Let several X-Scope-OrgID tenants write to one namespace, whose readers then see the entries of all.
+    /// Default: false; a namespace accepts only its first tenant.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub merge_tenants: Option<bool>,
     /// Maximum number of series in the result of a LogQL query. Default: 500.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[x_kube(validation = Rule::new("self >= 1").message("must be at least 1"))]

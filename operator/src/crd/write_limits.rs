@@ -12,6 +12,7 @@ const SIZE_PATTERN: &str = "^[1-9][0-9]*([.][0-9]+)?(k|M|G|T|Ki|Mi|Gi|Ti)?$";
 pub enum WritePolicy {
     Retry,
     Reject,
+    Drop,
 }
 
 /// A limit on the rate of writes.
@@ -26,8 +27,8 @@ pub struct WriteRateLimit {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 20), regex(pattern = SIZE_PATTERN))]
     pub bytes_per_second: Option<String>,
-    /// Retry holds an excess request for up to a second before rejecting it; Reject rejects it immediately.
-    /// Default: Retry.
+    /// Retry holds an excess request for up to a second before rejecting it; Reject rejects it immediately;
+    /// Drop discards its entries. Default: Retry.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub policy: Option<WritePolicy>,
 }

@@ -52,7 +52,8 @@ impl TestIndexer {
             sequence.map(|sequence| RequestKey { producer: "till".to_owned(), sequence, is_in_order: true });
         // Collected, so that the write path is compiled for one iterator type only.
         let entries: Vec<IncomingEntry> = entries.into_iter().map(Into::into).collect();
-        self.ingest().expect("the ingest role").write(&admin().into(), key, entries).await
+        let permissions = siltstone_ingest::WritePermissions { writes: admin(), deletes: Some(admin()) };
+        self.ingest().expect("the ingest role").write(&permissions, key, entries).await
     }
 
     /// Flushes, seals, merges, indexes and embeds everything that was written.

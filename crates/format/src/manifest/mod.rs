@@ -9,6 +9,7 @@ mod backup;
 mod chunk;
 mod delete_request;
 mod deleted;
+mod discards;
 mod entry_vectors;
 mod epoch;
 mod incarnation;
@@ -39,6 +40,7 @@ pub use backup::{
 pub use chunk::{ChunkRecord, ChunkState, SliceList, SliceRef};
 pub use delete_request::{DELETE_REQUESTS_MAX, DeleteRequest, DeleteState};
 pub use deleted::{DeletedRows, DeletedRowsError, RowChanges};
+pub use discards::{DiscardCause, DiscardedPeriods};
 pub use entry_vectors::{VECTOR_FIELD_LEN_MAX, VECTOR_FIELDS_MAX, VectorFieldRecord, VectorIndexRecord};
 pub use epoch::{EpochOwner, EpochRecord, IdBlocks};
 pub use incarnation::{

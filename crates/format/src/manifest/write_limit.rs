@@ -3,7 +3,7 @@
 //!
 //! Not handled here: enforcing them (`siltstone-ingest`, `limits`).
 
-use super::{Manifest, SETTING_KEY_LEN_MAX, is_namespace_name};
+use super::{Manifest, SETTING_KEY_LEN_MAX, StorageVersion, is_namespace_name};
 use crate::envelope::{EnvelopeError, EnvelopeKind};
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -14,7 +14,8 @@ use std::ops::Bound;
 /// longest namespace name.
 pub const WRITE_LIMIT_KEY_PREFIX: &str = "w";
 
-const RECORD: EnvelopeKind = EnvelopeKind { what: "write limit", magic: *b"SLwl", version: 1 };
+/// Version 2 adds the policy `drop`.
+const RECORD: EnvelopeKind = EnvelopeKind { what: "write limit", magic: *b"SLwl", version: 2 };
 
 /// What a limit counts.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
@@ -90,11 +91,19 @@ pub enum LimitPolicy {
     Retry,
     /// It is rejected immediately.
     Reject,
+    /// Its entries are discarded.
+    Drop,
 }
 
 impl LimitPolicy {
-    /// Both policies.
-    pub const ALL: [Self; 2] = [Self::Retry, Self::Reject];
+    /// All policies.
+    pub const ALL: [Self; 3] = [Self::Retry, Self::Reject, Self::Drop];
+
+    /// The first storage version whose indexers all enforce a limit with this policy.
+    #[must_use]
+    pub const fn storage_version_min(self) -> StorageVersion {
+        if matches!(self, Self::Drop) { StorageVersion::V4 } else { StorageVersion::V1 }
+    }
 
     /// The name in commands and messages.
     #[must_use]
@@ -102,6 +111,7 @@ impl LimitPolicy {
         match self {
             Self::Retry => "retry",
             Self::Reject => "reject",
+            Self::Drop => "drop",
         }
     }
 }
@@ -237,7 +247,8 @@ impl WriteLimit {
     /// Never: the record is three numbers.
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
-        RECORD.encode(self).expect("three numbers fit one record")
+        let version = if self.policy == LimitPolicy::Drop { RECORD.version } else { 1 };
+        EnvelopeKind { version, ..RECORD }.encode(self).expect("three numbers fit one record")
     }
 }
 
@@ -314,6 +325,10 @@ mod tests {
         let limit = WriteLimit { entries: NonZeroU64::new(300), bytes: None, policy: LimitPolicy::Reject };
         let bytes = limit.encode();
         assert_eq!((&bytes[..10], &bytes[14..]), (&b"SLwl\x01\0\x05\0\0\0"[..], &[1, 0xac, 2, 0, 1][..]));
+        assert_eq!(WriteLimit::decode(&bytes), Ok(limit));
+        let limit = WriteLimit { policy: LimitPolicy::Drop, ..limit };
+        let bytes = limit.encode();
+        assert_eq!((&bytes[..6], &bytes[14..]), (&b"SLwl\x02\0"[..], &[1, 0xac, 2, 0, 2][..]));
         assert_eq!(WriteLimit::decode(&bytes), Ok(limit));
         assert!(
             LimitTarget::new(LimitLevel::Shard, &"x".repeat(NAMESPACE_NAME_LEN_MAX), LimitOwner::Cluster)

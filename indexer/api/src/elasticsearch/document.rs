@@ -61,6 +61,10 @@ pub(super) fn entry_of(document: &[u8], now_ns: i64) -> Result<Entry, serde_json
     let text = String::from_utf8_lossy(document);
     let mut object: serde_json::Map<String, serde_json::Value> = serde_json::from_str(&text)?;
     let structured = object.get("body").and_then(|body| body.get("structured")).map(ToString::to_string);
+    // Read before flattening, which leaves a large object as text.
+    let members = NAMESPACES.iter().filter_map(|name| name.strip_prefix("kubernetes."));
+    let stated = members.filter_map(|name| object.get("kubernetes")?.get(name)?.as_str());
+    let stated = sole_namespace(stated)?;
     let mut fields = flattened(object.remove_entry("kubernetes").into_iter().collect());
     let mut others = flattened(object);
     for (name, _) in &mut others {
@@ -69,13 +73,20 @@ pub(super) fn entry_of(document: &[u8], now_ns: i64) -> Result<Entry, serde_json
         }
     }
     // The shipper adds the `kubernetes` object. Keys with dots next to it can come from the line.
-    let has_metadata = position_of_text(&fields, NAMESPACES).is_some();
-    if !has_metadata {
+    let has_metadata = stated.is_some();
+    let namespace = if has_metadata {
+        stated
+    } else {
         fields.append(&mut others);
-    }
+        sole_namespace(fields.iter().filter_map(|(name, value)| match value {
+            Value::Str(text) if NAMESPACES.contains(&name.as_str()) => Some(text.as_str()),
+            _ => None,
+        }))?
+    };
+    take_text(&mut fields, NAMESPACES);
     let mut tag = |names| take_text(&mut fields, names).unwrap_or_default();
     let mut entry = Entry {
-        namespace: tag(NAMESPACES).into(),
+        namespace: namespace.unwrap_or_default().into(),
         deployment: tag(DEPLOYMENTS).into(),
         pod: tag(PODS).into(),
         container: tag(CONTAINERS).into(),
@@ -111,6 +122,18 @@ pub(super) fn entry_of(document: &[u8], now_ns: i64) -> Result<Entry, serde_json
     }
     siltstone_line::complete_entry(&mut entry, None, now_ns);
     Ok(entry)
+}
+
+/// A shipper states one namespace. A different one next to it was merged in from the line, and nothing shows
+/// which is which.
+fn sole_namespace<'a>(mut names: impl Iterator<Item = &'a str>) -> Result<Option<String>, serde_json::Error> {
+    let first = names.next();
+    if names.any(|other| Some(other) != first) {
+        return Err(serde::de::Error::custom(
+            "the document has different namespaces: do not merge a line's keys into the shipper's metadata",
+        ));
+    }
+    Ok(first.map(str::to_owned))
 }
 
 /// Makes the shipper's keys attributes, and the others the body, with their order and number formats.
@@ -238,6 +261,19 @@ mod tests {
             let Entry { namespace, pod, .. } = entry(&document);
             assert_eq!([namespace, pod], ["shop", "web-1"], "{keys} keys");
         }
+    }
+
+    #[test]
+    fn keys_that_are_merged_into_the_metadata_do_not_choose_the_namespace() {
+        for document in [
+            json!({"kubernetes": {"namespace": "shop", "namespace_name": "bank"}}),
+            json!({"k8s.namespace.name": "shop", "kubernetes.namespace_name": "bank"}),
+        ] {
+            assert!(entry_of(document.to_string().as_bytes(), TIME_NS).is_err(), "{document}");
+        }
+        let mut document = json!({"kubernetes": {"namespace": "shop"}, "k8s.namespace.name": "bank"});
+        (0..2_000).for_each(|number| document["kubernetes"][format!("a{number}")] = number.into());
+        assert_eq!(entry(&document).namespace, "shop");
     }
 
     #[test]

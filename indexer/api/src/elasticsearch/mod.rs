@@ -111,7 +111,10 @@ fn item_failure_of(reason: &RejectReason) -> ItemFailure {
         }
         // This ends with the upgrade, so the sender should keep the document.
         RejectReason::IdUnsupported => (StatusCode::SERVICE_UNAVAILABLE, reason.code()),
-        RejectReason::Limited(_) => (StatusCode::TOO_MANY_REQUESTS, "es_rejected_execution_exception"),
+        RejectReason::IdExists => (StatusCode::CONFLICT, "version_conflict_engine_exception"),
+        _ if reason.is_retryable_limit() => {
+            (StatusCode::TOO_MANY_REQUESTS, "es_rejected_execution_exception")
+        }
         _ => (StatusCode::BAD_REQUEST, reason.code()),
     };
     ItemFailure { status, kind, reason: reason.to_string() }

@@ -108,6 +108,7 @@ impl BulkRequest {
                     .filter(|line| !line.is_empty())
                     .ok_or_else(|| invalid("no document follows it"))
             };
+            let is_insert = matches!(action, BulkAction::Create(_));
             let (item_of, ActionTarget { index, id }, document): (fn(ItemResult) -> BulkItem, _, _) =
                 match action {
                     BulkAction::Index(target) => (BulkAction::Index, target, Some(document()?)),
@@ -137,7 +138,7 @@ impl BulkRequest {
             });
             match arrival {
                 Ok(arrival) => {
-                    request.arrivals.push(arrival);
+                    request.arrivals.push(IncomingEntry { is_insert, ..arrival });
                     request.positions.push(request.items.len());
                 }
                 Err(failure) => item.fail(failure),
@@ -166,7 +167,7 @@ fn arrival_of(
     // Ids are unique only within an index. Elasticsearch forbids the separators in its name; unescaped, they
     // would reach the ids of other indexes and tenants.
     let id = id.map(|id| format!("{}/{id}", index.replace('/', "%2F").replace('|', "%7C")));
-    Ok(IncomingEntry { entry, observed_ns: None, id: id.unwrap_or_default() })
+    Ok(IncomingEntry { id: id.unwrap_or_default(), ..entry.into() })
 }
 
 #[cfg(test)]

@@ -141,9 +141,7 @@ async fn take(
     }
     let arrivals = arrivals_of(streams, otlp.clock.now_ns(), &mut memory)?;
     let count = arrivals.len();
-    let rejections = otlp.write(&caller, headers, origin, arrivals, memory).await?;
-    otlp.ingest.count_limited_as_dropped(&rejections);
-    Ok((count, rejections))
+    Ok((count, otlp.write(&caller, headers, origin, arrivals, memory).await?))
 }
 
 #[derive(Clone, Copy)]

@@ -30,8 +30,9 @@ pub(super) const fn success<T>(data: T) -> Json<SuccessEnvelope<T>> {
 
 /// Wraps a query result with the statistics and warnings of its engine. Grafana shows the warnings.
 pub(super) fn query_response(mut data: QueryData, engine: &LogQlEngine) -> Json<SuccessEnvelope<QueryData>> {
-    let (LogQlReport { is_approximate, is_truncated, unindexed_entries, lines, bytes }, mut warnings) =
-        (engine.report(), Vec::new());
+    let LogQlReport { is_approximate, is_truncated, unindexed_entries, lines, bytes, discards } =
+        engine.report();
+    let mut warnings = discards;
     warnings.extend(siltstone_search::native::backfill_warning(unindexed_entries));
     if is_approximate {
         warnings.push(

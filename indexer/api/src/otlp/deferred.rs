@@ -1,9 +1,9 @@
 //! Retries for a sender whose namespaces share one queue, such as a node's collector.
 //!
-//! Rejecting its requests would block the queue for all namespaces, and accepting them in part would lose the
-//! limited entries. Instead, a bounded number of its requests are deferred: the other namespaces are stored,
-//! the request is rejected, and its retry stores only what was left. The sender needs more consumers than
-//! that bound. This state is in memory, so a retry that reaches another indexer stores duplicates.
+//! Rejecting its requests would block the queue for all namespaces. Instead, a bounded number of them are
+//! deferred: the other namespaces are stored, the request is rejected, and its retry stores only what was
+//! left. The sender needs more consumers than that bound, beyond which limited entries are stored as debt.
+//! This state is in memory, so a retry that reaches another indexer stores duplicates.
 
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
@@ -44,8 +44,7 @@ pub(crate) struct DeferredRequests(Mutex<State>);
 
 #[derive(Default)]
 struct State {
-    /// By principal and queue, then by digest: the time of the last attempt, and the namespaces that are
-    /// left.
+    /// By principal and queue, then by digest.
     queues: BTreeMap<(String, u128), Queue>,
     /// By principal, a namespace to which one of its queues has written last.
     written: BTreeMap<String, String>,
@@ -53,7 +52,17 @@ struct State {
     swept_ms: i64,
 }
 
-type Queue = BTreeMap<u128, (i64, BTreeSet<String>)>;
+type Queue = BTreeMap<u128, DeferredRequest>;
+
+#[derive(Default)]
+struct DeferredRequest {
+    /// The time of the last attempt.
+    seen_ms: i64,
+    /// The namespaces that wait for a limit.
+    names: BTreeSet<String>,
+    /// Whether an attempt has stored the other namespaces.
+    is_rest_stored: bool,
+}
 
 impl DeferredRequests {
     pub(crate) fn last_written(&self, principal: &str) -> Option<String> {
@@ -76,47 +85,54 @@ impl DeferredRequests {
         now_ms: i64,
     ) -> Option<BTreeSet<String>> {
         let mut state = self.0.lock();
-        let (seen_ms, left) =
-            state.queues.get_mut(&(principal.to_owned(), request.queue))?.get_mut(&request.digest)?;
+        let known = state.queues.get_mut(&(principal.to_owned(), request.queue))?.get_mut(&request.digest)?;
         // Attempts that fail in an outage keep the record too.
-        *seen_ms = now_ms;
-        Some(left.clone())
+        known.seen_ms = now_ms;
+        known.is_rest_stored.then(|| known.names.clone())
     }
 
-    /// Records the namespaces that an attempt has left, and removes those from `left` that cannot be
-    /// deferred. Returns the number of the queue's deferred requests.
-    pub(crate) fn defer(
-        &self,
-        principal: &str,
-        request: QueuedRequest,
-        left: &mut BTreeSet<String>,
-        now_ms: i64,
-    ) -> usize {
+    /// Takes a place in the backlog for a limited namespace of a request. Returns `false` if there is none.
+    pub(crate) fn reserve(&self, principal: &str, request: QueuedRequest, name: &str, now_ms: i64) -> bool {
         let state = &mut *self.0.lock();
         if now_ms - state.swept_ms >= KEPT_MS / 5 {
-            state
-                .queues
-                .values_mut()
-                .for_each(|queue| queue.retain(|_, (seen_ms, _)| now_ms - *seen_ms < KEPT_MS));
-            state.records = state.queues.values().flat_map(Queue::values).map(|(_, names)| names.len()).sum();
+            let is_recent = |known: &DeferredRequest| now_ms - known.seen_ms < KEPT_MS;
+            state.queues.values_mut().for_each(|queue| queue.retain(|_, known| is_recent(known)));
+            state.records =
+                state.queues.values().flat_map(Queue::values).map(|known| known.names.len()).sum();
             state.queues.retain(|_, queue| !queue.is_empty());
             state.swept_ms = now_ms;
         }
         let key = (principal.to_owned(), request.queue);
-        let mut queue = state.queues.remove(&key).unwrap_or_default();
-        state.records -= queue.remove(&request.digest).map_or(0, |(_, names)| names.len());
-        let has_room = queue.len() < QUEUE_REQUESTS_MAX && state.records + left.len() <= RECORDS_MAX;
-        left.retain(|name| {
-            has_room
-                && queue.values().filter(|(_, names)| names.contains(name)).count() < NAMESPACE_REQUESTS_MAX
-        });
-        if !left.is_empty() {
-            state.records += left.len();
-            queue.insert(request.digest, (now_ms, left.clone()));
+        let empty = Queue::new();
+        let queue = state.queues.get(&key).unwrap_or(&empty);
+        let known = queue.get(&request.digest);
+        if known.is_some_and(|known| known.names.contains(name)) {
+            return true;
         }
-        let requests = queue.len();
-        state.queues.extend((requests > 0).then_some((key, queue)));
-        requests
+        let has_room = (known.is_some() || queue.len() < QUEUE_REQUESTS_MAX)
+            && state.records < RECORDS_MAX
+            && queue.values().filter(|known| known.names.contains(name)).count() < NAMESPACE_REQUESTS_MAX;
+        if has_room {
+            let known = state.queues.entry(key).or_default().entry(request.digest).or_default();
+            known.names.insert(name.to_owned());
+            known.seen_ms = now_ms;
+            state.records += 1;
+        }
+        has_room
+    }
+
+    /// Records that an attempt has stored all but these namespaces, which have their places. Returns the
+    /// number of the queue's deferred requests.
+    pub(crate) fn defer(&self, principal: &str, request: QueuedRequest, names: BTreeSet<String>) -> usize {
+        let state = &mut *self.0.lock();
+        let Some(queue) = state.queues.get_mut(&(principal.to_owned(), request.queue)) else { return 0 };
+        if let Some(known) = queue.remove(&request.digest) {
+            state.records = state.records - known.names.len() + names.len();
+            if !names.is_empty() {
+                queue.insert(request.digest, DeferredRequest { names, is_rest_stored: true, ..known });
+            }
+        }
+        queue.len()
     }
 }
 
@@ -141,9 +157,7 @@ mod tests {
     fn queue_and_namespace_have_bounded_deferred_requests() {
         let deferred = DeferredRequests::default();
         let defer = |queue, digest, name: &str, now_ms| {
-            let mut left = BTreeSet::from([name.to_owned()]);
-            deferred.defer("collector", QueuedRequest { queue, digest }, &mut left, now_ms);
-            !left.is_empty()
+            deferred.reserve("collector", QueuedRequest { queue, digest }, name, now_ms)
         };
         assert_eq!((0..1_000).filter(|digest| defer(1, *digest, "pay", 0)).count(), NAMESPACE_REQUESTS_MAX);
         let others = (1_000..2_000).filter(|digest| defer(1, *digest, "shop", 0)).count();
@@ -152,9 +166,11 @@ mod tests {
         assert!(defer(2, 0, "pay", 0), "another queue has its own places");
 
         let request = QueuedRequest { queue: 1, digest: 1 };
+        assert_eq!(deferred.left("collector", request, 0), None, "a failed attempt is repeated as a whole");
+        deferred.defer("collector", request, BTreeSet::from(["pay".to_owned()]));
         assert_eq!(deferred.left("collector", request, 0), Some(BTreeSet::from(["pay".to_owned()])));
         assert_eq!(deferred.left("other", request, 0), None);
-        deferred.defer("collector", request, &mut BTreeSet::new(), 0);
+        deferred.defer("collector", request, BTreeSet::new());
         assert!(defer(1, 2_000, "pay", 0) && !defer(1, 2_001, "pay", 0), "a stored request frees its place");
         assert!(defer(1, 2_001, "pay", KEPT_MS), "abandoned requests expire");
         assert_eq!(deferred.0.lock().records, 1);

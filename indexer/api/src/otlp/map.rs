@@ -2,7 +2,8 @@
 //!
 //! If the resource does not specify the namespace, pod, container or workload, the record's own attributes
 //! may, as in Kubernetes events and Envoy access logs. If both do, the resource wins and the record's value
-//! remains an attribute.
+//! remains an attribute. Fluent Bit merges the keys of a line into the record's attributes, so its own
+//! metadata wins over those.
 //!
 //! Sources: OpenTelemetry protocol 1.x (`opentelemetry/proto/logs/v1/logs.proto`), its log data model, its
 //! semantic conventions for Kubernetes (`k8s.*`), and "Trace Context in non-OTLP Log Formats".
@@ -26,6 +27,12 @@ pub struct OtlpMapping {
     /// Whether to prefix the namespace with `k8s.cluster.name` and a '/', if that attribute is present.
     pub qualify_with_cluster: bool,
 }
+
+/// The attribute that retains an implausible timestamp.
+pub(super) const TIME_ATTRIBUTE: &str = "time_unix_nano";
+
+/// The namespace in the metadata of Fluent Bit's `kubernetes` filter.
+const FLUENT_BIT_NAMESPACE: &str = "kubernetes.namespace_name";
 
 const NAMESPACE: &str = "k8s.namespace.name";
 const CLUSTER: &str = "k8s.cluster.name";
@@ -61,6 +68,9 @@ pub(super) fn arrivals_of(
         let mut of_resource = RecordTags::default();
         of_resource.add(resource.map(|resource| resource.attributes).unwrap_or_default());
         of_resource.name_object();
+        if of_resource.namespace.is_empty() {
+            of_resource.name_from_fluent_bit();
+        }
         for scope in scope_logs {
             let mut shared = of_resource.clone();
             shared.attributes.extend(scope.scope.map(scope_attributes).unwrap_or_default());
@@ -111,7 +121,8 @@ impl RecordTags {
                 POD if is_open[1] => self.pod = value.to_string(),
                 CONTAINER if is_open[2] => self.container = value.to_string(),
                 _ => {
-                    if key == CLUSTER && self.cluster.is_empty() {
+                    // The cluster can be part of the namespace, so an inner level must not add it.
+                    if key == CLUSTER && is_open[0] && self.cluster.is_empty() {
                         self.cluster = value.to_string();
                     }
                     let rank = WORKLOADS.iter().position(|(name, _)| *name == key);
@@ -121,6 +132,19 @@ impl RecordTags {
                     }
                 }
             });
+        }
+    }
+
+    /// Adds the attributes of a record. Next to Fluent Bit's metadata, the others are keys of the line, and
+    /// set no tag.
+    fn add_record(&mut self, mut attributes: Vec<KeyValue>) {
+        let has_metadata = |pair: &KeyValue| is_metadata(pair) || pair.key == FLUENT_BIT_NAMESPACE;
+        if !self.namespace.is_empty() || !attributes.iter().any(has_metadata) {
+            return self.add(attributes);
+        }
+        let metadata: Vec<_> = attributes.extract_if(.., |pair| is_metadata(pair)).collect();
+        for KeyValue { key, value, .. } in attributes.into_iter().chain(metadata) {
+            flattened(key, value, &mut |key, value| self.attributes.push((key, value)));
         }
     }
 
@@ -154,7 +178,7 @@ impl RecordTags {
         let text = |name: &str| {
             self.attributes.iter().rfind(|(known, _)| known == name).map(|(_, value)| value.to_string())
         };
-        let Some(namespace) = text("kubernetes.namespace_name") else { return };
+        let Some(namespace) = text(FLUENT_BIT_NAMESPACE) else { return };
         let (pod, container) = (text("kubernetes.pod_name"), text("kubernetes.container_name"));
         self.namespace = namespace;
         if self.pod.is_empty() {
@@ -179,16 +203,20 @@ impl RecordTags {
     }
 }
 
-/// Removes and returns the keys that Fluent Bit added to a JSON line. It sends its whole record as the body
-/// if that has no `log` or `message`.
-fn take_shipper_keys(body: Option<&mut AnyValue>) -> Vec<KeyValue> {
-    let Some(AnyValue { value: Some(Any::KvlistValue(map)) }) = body else { return Vec::new() };
-    let is_metadata = |pair: &KeyValue| match &pair.value {
+/// Whether an attribute is the map that Fluent Bit's `kubernetes` filter adds.
+fn is_metadata(pair: &KeyValue) -> bool {
+    match &pair.value {
         Some(AnyValue { value: Some(Any::KvlistValue(inner)) }) if pair.key == "kubernetes" => {
             inner.values.iter().any(|member| member.key == "namespace_name")
         }
         _ => false,
-    };
+    }
+}
+
+/// Removes and returns the keys that Fluent Bit added to a JSON line. It sends its whole record as the body
+/// if that has no `log` or `message`.
+fn take_shipper_keys(body: Option<&mut AnyValue>) -> Vec<KeyValue> {
+    let Some(AnyValue { value: Some(Any::KvlistValue(map)) }) = body else { return Vec::new() };
     if !map.values.iter().any(is_metadata) {
         return Vec::new();
     }
@@ -196,10 +224,10 @@ fn take_shipper_keys(body: Option<&mut AnyValue>) -> Vec<KeyValue> {
 }
 
 fn arrival(mut record: LogRecord, mut tags: RecordTags, mapping: OtlpMapping, now_ns: i64) -> IncomingEntry {
-    tags.add(record.attributes);
+    tags.add_record(record.attributes);
     if tags.namespace.is_empty() {
         // If the attributes have the metadata, the body is entirely the application's.
-        if tags.attributes.iter().all(|(name, _)| name != "kubernetes.namespace_name") {
+        if tags.attributes.iter().all(|(name, _)| name != FLUENT_BIT_NAMESPACE) {
             tags.add(take_shipper_keys(record.body.as_mut()));
         }
         tags.name_from_fluent_bit();
@@ -231,7 +259,7 @@ fn arrival(mut record: LogRecord, mut tags: RecordTags, mapping: OtlpMapping, no
     let timestamp_ns = time(record.time_unix_nano);
     if timestamp_ns.is_none() && record.time_unix_nano != 0 {
         // A time after the year 2262 is a bug in the source, but the entry is still accepted.
-        add("time_unix_nano", Value::Str(record.time_unix_nano.to_string()));
+        add(TIME_ATTRIBUTE, Value::Str(record.time_unix_nano.to_string()));
     }
     let mut namespace = tags.namespace;
     if mapping.qualify_with_cluster && !tags.cluster.is_empty() && !namespace.is_empty() {
@@ -250,7 +278,7 @@ fn arrival(mut record: LogRecord, mut tags: RecordTags, mapping: OtlpMapping, no
     };
     let observed_ns = time(record.observed_time_unix_nano).map(|number| in_nanoseconds(number, now_ns));
     complete_entry(&mut entry, observed_ns, now_ns);
-    IncomingEntry { entry, observed_ns, id: String::new() }
+    IncomingEntry { observed_ns, ..entry.into() }
 }
 
 /// Returns the severity from the number, falling back to the text.

@@ -343,3 +343,27 @@ fn fluent_bit_metadata_supplies_tags_from_the_attributes_or_the_body() {
         assert_eq!([&entry.namespace, &entry.pod], ["edge", ""], "the resource wins");
     }
 }
+
+#[test]
+fn the_keys_of_a_line_do_not_choose_its_namespace() {
+    let metadata = map(vec![pair("namespace_name", text("shop")), pair("pod_name", text("web-1"))]);
+    let logged = [
+        pair("k8s.namespace.name", text("bank")),
+        pair("k8s", map(vec![pair("namespace", map(vec![pair("name", text("bank"))]))])),
+        pair("kubernetes.namespace_name", text("bank")),
+        pair("k8s.cluster.name", text("us-1")),
+        pair("k8s.pod.name", text("vault-0")),
+    ];
+    for key in logged {
+        let mut attributes = vec![key, pair("kubernetes", metadata.clone())];
+        for _ in 0..2 {
+            attributes.reverse();
+            let record = LogRecord { attributes: attributes.clone(), ..LogRecord::default() };
+            let entry = qualified(Vec::new(), record.clone());
+            assert_eq!([&entry.namespace, &entry.pod], ["shop", "web-1"], "{attributes:?}");
+            for name in ["k8s.namespace.name", "kubernetes.namespace_name"] {
+                assert_eq!(qualified(vec![pair(name, text("edge"))], record.clone()).namespace, "edge");
+            }
+        }
+    }
+}

@@ -32,12 +32,12 @@ use axum::http::HeaderMap;
 use bytes::Bytes;
 use deferred::{DeferredRequests, retry_delay};
 use failure::Encoding;
-use map::arrivals_of;
+use map::{TIME_ATTRIBUTE, arrivals_of};
 use opentelemetry_proto::tonic::collector::logs::v1::{
     ExportLogsPartialSuccess, ExportLogsServiceRequest, ExportLogsServiceResponse,
 };
 use siltstone_access::{AccessTarget, AuthError, Authenticator};
-use siltstone_core::{Principal, SharedSort};
+use siltstone_core::{Principal, SharedSort, Value};
 use siltstone_ingest::{
     IncomingEntry, Ingest, LimitError, RejectReason, RejectedEntry, WriteMemory, WriteOptions, WriteReceipt,
 };
@@ -49,6 +49,9 @@ use std::time::Duration;
 /// The maximum number of reasons in a response, each with an example. The count of rejected records is always
 /// exact.
 const REASONS_MAX: usize = 5;
+
+/// A day, which exceeds the offset of any time zone.
+const AHEAD_NS_MAX: i64 = 24 * 3_600 * 1_000_000_000;
 
 /// The state shared by the handlers of OTLP, Loki's push and `_bulk`.
 #[derive(Clone)]
@@ -86,9 +89,7 @@ impl OtlpReceiver {
         let mut memory = reserve_decoded(&self.ingest, memory, &body, bytes, bytes).await?;
         let resources = decoded(encoding, body)?.resource_logs;
         let arrivals = arrivals_of(resources, self.mapping, self.ingest.now_ns(), &mut memory)?;
-        let rejections = self.write(caller, headers, origin, arrivals, memory).await?;
-        self.ingest.count_limited_as_dropped(&rejections);
-        Ok(response_of(&rejections))
+        Ok(response_of(&self.write(caller, headers, origin, arrivals, memory).await?))
     }
 
     /// Writes entries and returns the rejected ones. Fails if the sender should retry the request.
@@ -121,8 +122,20 @@ impl OtlpReceiver {
         // Without timestamps, equal requests can be different events.
         let has_times =
             arrivals.iter().all(|arrival| arrival.entry.timestamp_ns.or(arrival.observed_ns).is_some());
-        let options =
-            WriteOptions { digest: origin.digest.filter(|_| has_times), memory, ..WriteOptions::default() };
+        let now_ns = self.clock.now_ns();
+        arrivals.iter_mut().for_each(|arrival| discard_distant_time(arrival, now_ns));
+        let defer = |name: &str| {
+            let now_ms = self.clock.now_ms();
+            origin.queued.is_some_and(|request| self.deferred.reserve(&principal.0, request, name, now_ms))
+        };
+        let options = WriteOptions {
+            digest: origin.digest.filter(|_| has_times),
+            memory,
+            defer: origin.queued.is_some().then_some(&defer),
+            exclusive_tenant: (!origin.tenant.is_empty() && !self.namespaces.merge_tenants)
+                .then_some(&origin.tenant),
+            ..WriteOptions::default()
+        };
         let mut receipt = self.ingest.write_with(&permissions, options, arrivals).await?;
         if origin.queued.is_some()
             && let Some(name) = names.iter().find(|name| permissions.writes.may_write(name))
@@ -145,11 +158,20 @@ impl OtlpReceiver {
             return Err(RequestFailure::limited(retried[0].reason.to_string(), delay));
         }
         let is_retried =
-            |rejected: &mut RejectedEntry| origin.retries_entries && rejected.reason.limit().is_some();
+            |rejected: &mut RejectedEntry| origin.retries_entries && rejected.reason.is_retryable_limit();
         let mut retried: Vec<_> = receipt.rejections.extract_if(.., is_retried).collect();
         self.rejections.note_retried(principal, agent_of(headers), &retried);
+        self.ingest.count_limited_as_dropped(&receipt.rejections);
         self.rejections.note(principal, agent_of(headers), &receipt.rejections);
         receipt.rejections.append(&mut retried);
+        let is_other_tenant =
+            |rejected: &RejectedEntry| matches!(rejected.reason, RejectReason::OtherTenant(_));
+        if receipt.rejections.len() == count && receipt.rejections.iter().any(is_other_tenant) {
+            return Err(RequestFailure::unavailable(format!(
+                "stored nothing: {}",
+                reasons_of(&receipt.rejections)
+            )));
+        }
         // A missing permission is usually a mistake that gets fixed, and senders drop data on a 403. Nothing
         // was stored, so a retry is safe.
         if receipt.rejections.len() == count
@@ -162,7 +184,7 @@ impl OtlpReceiver {
             )));
         }
         if let Some(request) = origin.queued.filter(|_| is_all_forbidden) {
-            self.deferred.defer(&principal.0, request, &mut BTreeSet::new(), self.clock.now_ms());
+            self.deferred.defer(&principal.0, request, BTreeSet::new());
         }
         Ok(receipt.rejections)
     }
@@ -188,22 +210,20 @@ impl OtlpReceiver {
         let (retried, waiting): (Vec<_>, usize) = match queued {
             Some(request) => {
                 // A full quota may last for days.
-                let is_rate = |rejected: &&RejectedEntry| {
+                let is_rate = |rejected: &mut RejectedEntry| {
                     matches!(rejected.reason.limit(), Some(LimitError::Rate { .. }))
                 };
-                let names: BTreeSet<_> =
-                    receipt.rejections.iter().filter(is_rate).map(|rejected| &rejected.namespace).collect();
-                let mut left = names.into_iter().cloned().collect();
-                let waiting = self.deferred.defer(&principal.0, request, &mut left, self.clock.now_ms());
-                let is_left = |rejected: &mut RejectedEntry| {
-                    rejected.reason.limit().is_some() && left.contains(&rejected.namespace)
-                };
-                (receipt.rejections.extract_if(.., is_left).collect(), waiting)
+                let retried: Vec<_> = receipt.rejections.extract_if(.., is_rate).collect();
+                let names: BTreeSet<_> = retried.iter().map(|rejected| &rejected.namespace).collect();
+                let left = names.into_iter().cloned().collect();
+                let waiting = self.deferred.defer(&principal.0, request, left);
+                (retried, waiting)
             }
             None if receipt.accepted + receipt.duplicates > 0 => return None,
-            None => {
-                (receipt.rejections.extract_if(.., |rejected| rejected.reason.limit().is_some()).collect(), 1)
-            }
+            None => (
+                receipt.rejections.extract_if(.., |rejected| rejected.reason.is_retryable_limit()).collect(),
+                1,
+            ),
         };
         let first = retried.first()?.reason.limit()?.retry_after();
         Some((retried, retry_delay(first, waiting, queued.map_or(0, |request| request.digest))))
@@ -223,6 +243,17 @@ impl OtlpReceiver {
             reason,
             failure.message(),
         );
+    }
+}
+
+/// An entry that is dated far ahead would outlive its retention, and no search of recent logs would find it.
+/// It gets the time of its arrival, and its own becomes an attribute.
+fn discard_distant_time(arrival: &mut IncomingEntry, now_ns: i64) {
+    let is_distant = |time_ns: &mut i64| *time_ns > now_ns.saturating_add(AHEAD_NS_MAX);
+    let observed_ns = arrival.observed_ns.take_if(is_distant);
+    let stated_ns = arrival.entry.timestamp_ns.take_if(is_distant);
+    if let Some(time_ns) = stated_ns.or(observed_ns.filter(|_| arrival.entry.timestamp_ns.is_none())) {
+        arrival.entry.attributes.push((TIME_ATTRIBUTE.to_owned(), Value::Str(time_ns.to_string())));
     }
 }
 

@@ -17,6 +17,9 @@ use tokio::time::Instant;
 /// get an id (SV-1).
 const HAS_ID: u8 = 1 << 7;
 
+/// Likewise, from storage version 4.
+const IS_INSERT: u8 = 1 << 6;
+
 #[derive(Serialize, Deserialize)]
 struct ForwardRequest<'a> {
     epoch: Option<Epoch>,
@@ -40,11 +43,13 @@ struct WireEntry<'a> {
 }
 
 impl<'a> WireEntry<'a> {
-    fn of(AdmittedEntry { entry, timestamp_ns, flags, has_id }: &'a AdmittedEntry) -> Self {
+    fn of(AdmittedEntry { entry, timestamp_ns, flags, has_id, is_insert }: &'a AdmittedEntry) -> Self {
         Self {
             tags: [&entry.deployment, &entry.pod, &entry.container].map(|tag| tag.as_str().into()),
             timestamp_ns: *timestamp_ns,
-            flags: EntryFlags(flags.0 | if *has_id { HAS_ID } else { 0 }),
+            flags: EntryFlags(
+                flags.0 | if *has_id { HAS_ID } else { 0 } | if *is_insert { IS_INSERT } else { 0 },
+            ),
             severity: entry.severity,
             body: Cow::Borrowed(serde_bytes::Bytes::new(&entry.body)),
             attributes: Cow::from(&*entry.attributes),
@@ -77,8 +82,9 @@ impl<'a> WireEntry<'a> {
         AdmittedEntry {
             entry,
             timestamp_ns,
-            flags: EntryFlags(flags.0 & !HAS_ID),
+            flags: EntryFlags(flags.0 & !(HAS_ID | IS_INSERT)),
             has_id: flags.0 & HAS_ID != 0,
+            is_insert: flags.0 & IS_INSERT != 0,
         }
     }
 }
@@ -135,6 +141,7 @@ mod tests {
             timestamp_ns: -7,
             flags: EntryFlags(EntryFlags::TIMESTAMP_OBSERVED),
             has_id,
+            is_insert: has_id,
         }];
         let key = Some(ClientKey { principal: "ann".to_owned(), producer: "till".to_owned(), sequence: 9 });
         AdmittedRequest {

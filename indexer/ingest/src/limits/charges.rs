@@ -111,7 +111,8 @@ impl RequestCosts {
                 (RateUnit::Bytes, limit.bytes, volume.bytes),
             ] {
                 let key = || BucketKey { target: target.clone(), member, unit };
-                charges.extend(per_s.map(|per_s| Charge { key: key(), amount, per_s, policy: limit.policy }));
+                let on_excess = limit.policy.into();
+                charges.extend(per_s.map(|per_s| Charge { key: key(), amount, per_s, on_excess }));
             }
         }
         charges

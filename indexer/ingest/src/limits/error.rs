@@ -30,6 +30,22 @@ pub enum LimitError {
         /// The time after which the request would be accepted, if no other took its place.
         retry_after: Duration,
     },
+    /// A rate with the policy `drop` was exceeded. The sender must not retry.
+    #[error(
+        "entries discarded: the {target} is {per_s} {unit}/s with the policy drop (set by the {}), and the \
+         current rate is {offered_per_s} {unit}/s; raise the limit or change its policy",
+        .target.owner.as_str()
+    )]
+    Dropped {
+        /// The limit.
+        target: LimitTarget,
+        /// What it counts.
+        unit: RateUnit,
+        /// Its rate.
+        per_s: u64,
+        /// The rate that senders offered in the last second or two.
+        offered_per_s: u64,
+    },
     /// A namespace has reached its storage quota.
     #[error(
         "write rejected: the {target} is {bytes_max} bytes (set by the {}), and the namespace uses {stored_bytes}; none of its entries were stored, so raise \
@@ -53,7 +69,7 @@ impl LimitError {
     pub const fn retry_after(&self) -> Duration {
         match self {
             Self::Rate { retry_after, .. } => *retry_after,
-            Self::Quota { .. } => RETRY_AFTER_MAX,
+            Self::Dropped { .. } | Self::Quota { .. } => RETRY_AFTER_MAX,
         }
     }
 
@@ -61,13 +77,13 @@ impl LimitError {
     #[must_use]
     pub const fn code(&self) -> &'static str {
         match self {
-            Self::Rate { .. } => "write_limit",
+            Self::Rate { .. } | Self::Dropped { .. } => "write_limit",
             Self::Quota { .. } => "storage_quota",
         }
     }
 
     pub(crate) const fn target(&self) -> &LimitTarget {
-        let (Self::Rate { target, .. } | Self::Quota { target, .. }) = self;
+        let (Self::Rate { target, .. } | Self::Dropped { target, .. } | Self::Quota { target, .. }) = self;
         target
     }
 }

@@ -13,6 +13,12 @@ use std::time::Duration;
 /// How far ahead of a limit senders may run. This is 1 % of a 10 s window.
 const BURST: Duration = Duration::from_millis(100);
 
+/// The same under the policy `drop`, where no retry evens out a burst.
+const DROP_BURST: Duration = Duration::from_secs(60);
+
+/// The most debt that shared requests leave to a namespace's own requests.
+const DEBT_MAX: Duration = Duration::from_secs(3_600);
+
 /// The longest that the policy `retry` holds a request. A held request was admitted under the limits of its
 /// arrival, so this also bounds the time for a change to apply. It leaves most of a sender's 5 s timeout for
 /// the write.
@@ -46,7 +52,29 @@ pub(super) struct Charge {
     pub(super) key: BucketKey,
     pub(super) amount: u64,
     pub(super) per_s: NonZeroU64,
-    pub(super) policy: LimitPolicy,
+    pub(super) on_excess: ExcessAction,
+}
+
+/// What happens to a request that exceeds a rate. Peers of older releases know the first two.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub(super) enum ExcessAction {
+    /// It is held, or rejected if that would take too long.
+    Hold,
+    Reject,
+    /// It is rejected after a longer burst, for the caller to discard.
+    Drop,
+    /// It passes and adds to the debt.
+    Borrow,
+}
+
+impl From<LimitPolicy> for ExcessAction {
+    fn from(policy: LimitPolicy) -> Self {
+        match policy {
+            LimitPolicy::Retry => Self::Hold,
+            LimitPolicy::Reject => Self::Reject,
+            LimitPolicy::Drop => Self::Drop,
+        }
+    }
 }
 
 /// The decision on a request. `charge` is the position of the charge that caused it.
@@ -64,6 +92,10 @@ pub(super) enum Verdict {
         retry_after: Duration,
         offered_per_s: u64,
     },
+    /// The request passes beyond a limit.
+    Borrow {
+        charge: usize,
+    },
 }
 
 /// The state of all rate limits. Times are durations since any fixed instant.
@@ -77,6 +109,8 @@ struct Bucket {
     per_s: NonZeroU64,
     /// When the admitted requests are paid off.
     paid_at: Duration,
+    /// Whether the limit had the policy `drop` at the last request.
+    drops: bool,
     /// The start and the total of the previous and the current window. They include rejected requests.
     offered: [(Duration, u64); 2],
 }
@@ -89,17 +123,31 @@ impl RateLedger {
             self.swept_at = now;
         }
         let (mut held, mut rejected) = ((Duration::ZERO, 0), (Duration::ZERO, 0, 0));
+        let mut borrowed = None;
         for (position, charge) in charges.iter().enumerate() {
             let bucket = self.buckets.entry(charge.key.clone()).or_insert(Bucket {
                 per_s: charge.per_s,
                 paid_at: now,
+                drops: false,
                 offered: [(now, 0); 2],
             });
             bucket.set_rate(charge.per_s, now);
             let offered_per_s = bucket.offer(charge.amount, now);
-            let wait = bucket.paid_at.saturating_sub(now + BURST);
-            let excess =
-                if charge.policy == LimitPolicy::Retry { wait.saturating_sub(hold_max) } else { wait };
+            let drops = charge.on_excess == ExcessAction::Drop;
+            // Debt from another policy must not discard entries that are within the limit.
+            if drops && !bucket.drops {
+                bucket.paid_at = now;
+            }
+            bucket.drops = drops;
+            let wait = bucket.paid_at.saturating_sub(now + if drops { DROP_BURST } else { BURST });
+            let excess = match charge.on_excess {
+                ExcessAction::Hold => wait.saturating_sub(hold_max),
+                ExcessAction::Reject | ExcessAction::Drop => wait,
+                ExcessAction::Borrow => {
+                    borrowed = borrowed.or((!wait.is_zero()).then_some(position));
+                    continue;
+                }
+            };
             held = held.max((wait, position));
             rejected = rejected.max((excess, position, offered_per_s));
         }
@@ -112,15 +160,18 @@ impl RateLedger {
         // buckets that they share with it.
         for charge in charges {
             if let Some(bucket) = self.buckets.get_mut(&charge.key) {
-                bucket.paid_at = bucket.paid_at.max(now).saturating_add(scaled(
-                    Duration::from_secs(1),
-                    charge.amount,
-                    charge.per_s,
-                ));
+                let cost = scaled(Duration::from_secs(1), charge.amount, charge.per_s);
+                let paid_at = bucket.paid_at.max(now).saturating_add(cost);
+                bucket.paid_at = match charge.on_excess {
+                    ExcessAction::Borrow => paid_at.min(now + DEBT_MAX).max(bucket.paid_at),
+                    _ => paid_at,
+                };
             }
         }
-        let (wait, charge) = held;
-        if wait.is_zero() { Verdict::Pass } else { Verdict::Hold { charge, wait } }
+        match held {
+            (Duration::ZERO, _) => borrowed.map_or(Verdict::Pass, |charge| Verdict::Borrow { charge }),
+            (wait, charge) => Verdict::Hold { charge, wait },
+        }
     }
 }
 

@@ -12,7 +12,7 @@ fn charge(level: LimitLevel, name: &str, amount: u64, per_s: u64, policy: LimitP
         member: None,
         unit: RateUnit::Entries,
     };
-    Charge { key, amount, per_s: NonZeroU64::new(per_s).unwrap(), policy }
+    Charge { key, amount, per_s: NonZeroU64::new(per_s).unwrap(), on_excess: policy.into() }
 }
 
 /// Each sender offers its request every so many milliseconds for 13 s, and never retries. Returns the times
@@ -24,7 +24,7 @@ fn simulate(senders: &[(u32, Vec<Charge>)]) -> Vec<Vec<Duration>> {
             senders.iter().zip(&mut passed).filter(|((every, _), _)| ms % every == 0)
         {
             match ledger.admit(charges, HOLD_MAX, ms * MS) {
-                Verdict::Pass => passed.push(ms * MS),
+                Verdict::Pass | Verdict::Borrow { .. } => passed.push(ms * MS),
                 Verdict::Hold { wait, .. } => {
                     assert!(wait <= HOLD_MAX);
                     passed.push(ms * MS + wait);
@@ -48,7 +48,7 @@ fn assert_within_two_percent(passed: &[Duration], start: Duration, expected: usi
 
 #[test]
 fn a_limit_holds_within_two_percent_in_every_window_of_ten_seconds() {
-    for policy in LimitPolicy::ALL {
+    for policy in [LimitPolicy::Retry, LimitPolicy::Reject] {
         for every_ms in [1, 7, 19] {
             let passed = simulate(&[(every_ms, vec![charge(Namespace, "shop", 50, 1_000, policy)])]);
             (0..30).for_each(|tenth| assert_within_two_percent(&passed[0], tenth * 100 * MS, 200));
@@ -58,7 +58,7 @@ fn a_limit_holds_within_two_percent_in_every_window_of_ten_seconds() {
 
 #[test]
 fn the_tightest_of_combined_limits_holds_whichever_level_or_unit_it_has() {
-    for policy in LimitPolicy::ALL {
+    for policy in [LimitPolicy::Retry, LimitPolicy::Reject] {
         for tightest in 0..5 {
             let mut charges =
                 [Node, Index, Namespace, Shard, Shard].map(|level| charge(level, "shop", 10, 1_500, policy));
@@ -73,7 +73,7 @@ fn the_tightest_of_combined_limits_holds_whichever_level_or_unit_it_has() {
 
 #[test]
 fn namespaces_share_the_limit_of_the_node_within_their_own() {
-    for policy in LimitPolicy::ALL {
+    for policy in [LimitPolicy::Retry, LimitPolicy::Reject] {
         let of = |name, per_s| {
             vec![charge(Node, "", 10, 2_000, policy), charge(Namespace, name, 10, per_s, policy)]
         };
@@ -85,7 +85,7 @@ fn namespaces_share_the_limit_of_the_node_within_their_own() {
 
 #[test]
 fn a_namespace_over_its_limit_does_not_delay_another_on_the_same_node() {
-    for policy in LimitPolicy::ALL {
+    for policy in [LimitPolicy::Retry, LimitPolicy::Reject] {
         let node = charge(Node, "", 1, 2_000, policy);
         let passed =
             simulate(&[(1, vec![node.clone(), charge(Namespace, "storm", 1, 100, policy)]), (1, vec![node])]);
@@ -134,6 +134,33 @@ fn idle_buckets_are_removed_and_debts_are_retained() {
         ledger.admit(&[charge(Namespace, name, amount, 1, LimitPolicy::Retry)], HOLD_MAX, second * SECOND);
     }
     assert!(ledger.buckets.len() == 2 && ledger.buckets.keys().all(|key| key.target.namespace != "idle"));
+}
+
+#[test]
+fn shared_requests_always_pass_and_leave_at_most_an_hour_of_debt() {
+    let mut ledger = RateLedger::default();
+    let own = [charge(Namespace, "shop", 10_000, 10, LimitPolicy::Reject)];
+    let shared = [Charge { on_excess: ExcessAction::Borrow, ..own[0].clone() }];
+    assert_eq!(ledger.admit(&shared, HOLD_MAX, Duration::ZERO), Verdict::Pass);
+    for debt_s in [2_000, 3_000, 3_600, 3_600] {
+        assert_eq!(ledger.admit(&shared, HOLD_MAX, Duration::ZERO), Verdict::Borrow { charge: 0 });
+        let verdict = ledger.admit(&own, HOLD_MAX, Duration::ZERO);
+        let expected = debt_s * SECOND - BURST;
+        assert!(
+            matches!(verdict, Verdict::Reject { retry_after, .. } if retry_after == expected),
+            "{verdict:?}"
+        );
+    }
+    assert_eq!(ledger.admit(&own, HOLD_MAX, DEBT_MAX), Verdict::Pass);
+}
+
+#[test]
+fn the_policy_drop_allows_a_burst_of_a_minute_and_inherits_no_debt() {
+    let mut ledger = RateLedger::default();
+    ledger.admit(&[charge(Namespace, "shop", 10_000, 10, LimitPolicy::Retry)], HOLD_MAX, Duration::ZERO);
+    let request = [charge(Namespace, "shop", 100, 10, LimitPolicy::Drop)];
+    let mut passed = |now| (0..20).filter(|_| ledger.admit(&request, HOLD_MAX, now) == Verdict::Pass).count();
+    assert_eq!([passed(SECOND), passed(31 * SECOND)], [7, 3]);
 }
 
 proptest! {

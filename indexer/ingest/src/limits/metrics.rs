@@ -11,6 +11,7 @@ use std::time::Duration;
 
 pub(crate) struct LimitMetrics {
     rejected: IntCounterVec,
+    exceeded: IntCounterVec,
     held_seconds: CounterVec,
     pub(super) fallbacks: IntCounter,
     pub(crate) names: NameLabels,
@@ -26,6 +27,10 @@ impl Default for LimitMetrics {
             "write_limit_rejections_total",
             "Write requests rejected by a write limit or a storage quota.",
         );
+        let exceeded = named(
+            "write_limit_exceeded_total",
+            "Write requests stored beyond a write limit because rejecting them would delay other namespaces.",
+        );
         let held_seconds =
             named("write_limit_held_seconds_total", "Time for which write limits held requests.");
         let fallbacks = named(
@@ -35,6 +40,8 @@ impl Default for LimitMetrics {
         let metrics = Self {
             rejected: IntCounterVec::new(rejected, &["level", "target"])
                 .expect("its name and labels are constants"),
+            exceeded: IntCounterVec::new(exceeded, &["level", "target"])
+                .expect("its name and labels are constants"),
             held_seconds: CounterVec::new(held_seconds, &["level", "target"])
                 .expect("its name and labels are constants"),
             fallbacks: IntCounter::with_opts(fallbacks).expect("its name is a constant"),
@@ -42,6 +49,7 @@ impl Default for LimitMetrics {
         };
         // A metric family without a sample is not exported.
         metrics.rejected.with_label_values(&[LimitLevel::Node.as_str(), ""]);
+        metrics.exceeded.with_label_values(&[LimitLevel::Node.as_str(), ""]);
         metrics.held_seconds.with_label_values(&[LimitLevel::Node.as_str(), ""]);
         metrics
     }
@@ -50,6 +58,10 @@ impl Default for LimitMetrics {
 impl LimitMetrics {
     pub(super) fn rejected(&self, target: &LimitTarget) {
         self.rejected.with_label_values(&self.labels(target)).inc();
+    }
+
+    pub(super) fn exceeded(&self, target: &LimitTarget) {
+        self.exceeded.with_label_values(&self.labels(target)).inc();
     }
 
     pub(super) fn held(&self, target: &LimitTarget, wait: Duration) {
@@ -63,8 +75,14 @@ impl LimitMetrics {
 
     pub(crate) fn collect(&self, manifest: &Manifest) -> Vec<MetricFamily> {
         let ratios = quota_ratios(manifest, self.names.are_hidden());
-        [self.rejected.collect(), self.held_seconds.collect(), self.fallbacks.collect(), ratios.collect()]
-            .concat()
+        [
+            self.rejected.collect(),
+            self.exceeded.collect(),
+            self.held_seconds.collect(),
+            self.fallbacks.collect(),
+            ratios.collect(),
+        ]
+        .concat()
     }
 }
 

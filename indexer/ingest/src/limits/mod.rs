@@ -6,7 +6,8 @@
 //! small peer call for each request that any rate applies to, and another for each namespace that it rejects.
 //!
 //! A limit holds or rejects only the namespaces that it counts. Those of the node and of the default index
-//! count all, and reject the request as a whole.
+//! count all, and reject the request as a whole. Most senders cannot retry a part of a request, so the excess
+//! of one with several namespaces is stored, as a debt that delays the namespace's own requests.
 
 mod charges;
 mod error;
@@ -21,7 +22,7 @@ use crate::append::ClientBatch;
 use crate::metrics::IngestMetrics;
 use charges::{RequestCosts, reached_quota};
 use error::RETRY_AFTER_MAX;
-use ledger::{Charge, HOLD_MAX, RateLedger, Verdict};
+use ledger::{Charge, ExcessAction, HOLD_MAX, RateLedger, Verdict};
 use parking_lot::Mutex;
 use siltstone_core::NamespaceId;
 use siltstone_format::manifest::{DEFAULT_INDEX, LimitLevel, LimitTarget, Manifest};
@@ -48,6 +49,21 @@ pub(crate) struct WriteLimiter {
     fallback: TimedLedger,
     memory: Arc<MemoryPool>,
     counters: Arc<IngestMetrics>,
+}
+
+/// Registers that the sender will retry the request for the entries of this namespace alone. Returns `false`
+/// if that would delay its other namespaces.
+pub type DeferNamespace<'a> = &'a (dyn Fn(&str) -> bool + Sync);
+
+/// How a sender repeats a rejected request.
+#[derive(Clone, Copy)]
+pub(crate) enum SenderRetry<'a> {
+    /// As a whole, which would duplicate or delay its other namespaces.
+    Whole,
+    /// With a producer key, so that stored namespaces are skipped. Such a sender can always slow down.
+    Keyed,
+    /// From a queue with a bounded backlog.
+    Deferred(DeferNamespace<'a>),
 }
 
 /// The decision on a request that is not rejected as a whole.
@@ -91,12 +107,13 @@ impl WriteLimiter {
     }
 
     /// Decides on a request that occupies `bytes` of memory. Each batch comes with the member that will write
-    /// it, or `None` for this one. `on_limited` receives each rate limit that holds or rejects entries.
+    /// it, or `None` for this one. `on_limited` receives each rate limit that is exceeded.
     pub(crate) async fn admit(
         &self,
         manifest: Manifest,
         mut batches: Vec<(Option<&Member>, &ClientBatch)>,
         bytes: u64,
+        retry: SenderRetry<'_>,
         on_limited: impl Fn(&LimitTarget),
     ) -> Result<Admission, LimitError> {
         let mut admission = Admission::default();
@@ -114,27 +131,42 @@ impl WriteLimiter {
                 batches.iter().map(|(writer, batch)| (writer.map_or(me, |writer| writer.id.0), *batch));
             RequestCosts::of(&manifest, me, placed).into_charges()
         };
+        let is_shared = matches!(retry, SenderRetry::Whole) && batches.len() > 1;
+        // The limits whose excess a queue cannot defer.
+        let mut overflowing = Vec::new();
         loop {
             batches.retain(|(_, batch)| admission.rejected.iter().all(|(id, _)| *id != batch.namespace));
             let mut charges = charges_of(&batches);
             if charges.is_empty() {
                 return Ok(admission);
             }
+            for Charge { key, on_excess, .. } in &mut charges {
+                let may_borrow = *on_excess != ExcessAction::Drop && !counts_all(&key.target);
+                if may_borrow && (is_shared || overflowing.contains(&key.target)) {
+                    *on_excess = ExcessAction::Borrow;
+                }
+            }
             let held = self.memory.held(MemoryUse::HeldWrites);
             let verdict = self
                 .decide(&charges, if held.bytes < held.bytes_max { HOLD_MAX } else { Duration::ZERO })
                 .await;
-            let (Verdict::Hold { charge, .. } | Verdict::Reject { charge, .. }) = verdict else {
+            let (Verdict::Hold { charge, .. } | Verdict::Reject { charge, .. } | Verdict::Borrow { charge }) =
+                verdict
+            else {
                 return Ok(admission);
             };
             // The position may come from a peer.
-            let Charge { key, per_s, .. } = charges.swap_remove(charge.min(charges.len() - 1));
+            let Charge { key, per_s, on_excess, .. } = charges.swap_remove(charge.min(charges.len() - 1));
+            on_limited(&key.target);
+            if on_excess == ExcessAction::Borrow {
+                self.counters.limits.exceeded(&key.target);
+                return Ok(admission);
+            }
             let is_counted =
                 |batch: &&_| charges_of(&[**batch]).iter().any(|charge| charge.key.target == key.target);
             let mut namespaces: Vec<_> =
                 batches.iter().filter(is_counted).map(|(_, batch)| batch.namespace).collect();
             namespaces.dedup();
-            on_limited(&key.target);
             if let Verdict::Hold { wait, .. } = verdict {
                 self.counters.limits.held(&key.target, wait);
                 let (mut memory, wait) = (self.memory.reservation(MemoryUse::HeldWrites), wait.min(HOLD_MAX));
@@ -147,21 +179,32 @@ impl WriteLimiter {
                 let hold = Some(Hold { namespaces, wait });
                 return Ok(Admission { hold, ..admission });
             }
-            if let Verdict::Reject { retry_after, offered_per_s, .. } = verdict {
-                self.counters.limits.rejected(&key.target);
+            let Verdict::Reject { retry_after, offered_per_s, .. } = verdict else { return Ok(admission) };
+            let (target, unit, per_s) = (key.target, key.unit, per_s.get());
+            let error = if on_excess == ExcessAction::Drop && !matches!(retry, SenderRetry::Keyed) {
+                LimitError::Dropped { target, unit, per_s, offered_per_s }
+            } else {
                 // Rounded up to whole milliseconds, so that a sender never comes back early.
                 let retry_after = Duration::from_millis(
                     retry_after.min(RETRY_AFTER_MAX).as_nanos().div_ceil(1_000_000) as u64,
                 );
-                let (target, unit, per_s) = (key.target, key.unit, per_s.get());
-                let counts_all = target.level == LimitLevel::Node
-                    || (target.namespace.is_empty() && target.index == DEFAULT_INDEX);
-                let error = LimitError::Rate { target, unit, per_s, offered_per_s, retry_after };
-                if counts_all {
+                LimitError::Rate { target, unit, per_s, offered_per_s, retry_after }
+            };
+            match (&error, retry) {
+                (LimitError::Rate { target, .. }, _) if counts_all(target) => {
+                    self.counters.limits.rejected(target);
                     return Err(error);
                 }
-                admission.rejected.extend(namespaces.into_iter().map(|namespace| (namespace, error.clone())));
+                (LimitError::Rate { target, .. }, SenderRetry::Deferred(defer)) => {
+                    overflowing.push(target.clone());
+                    namespaces.retain(|id| manifest.namespace(*id).is_some_and(|known| defer(&known.name)));
+                }
+                _ => {}
             }
+            if !namespaces.is_empty() {
+                self.counters.limits.rejected(error.target());
+            }
+            admission.rejected.extend(namespaces.into_iter().map(|namespace| (namespace, error.clone())));
         }
     }
 
@@ -187,6 +230,11 @@ impl WriteLimiter {
             hold_max,
         )
     }
+}
+
+/// Whether a limit counts the entries of all namespaces together.
+fn counts_all(target: &LimitTarget) -> bool {
+    target.level == LimitLevel::Node || (target.namespace.is_empty() && target.index == DEFAULT_INDEX)
 }
 
 /// Divides a rate evenly among the members, unless it only counts the requests that one of them receives.

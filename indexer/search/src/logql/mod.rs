@@ -146,7 +146,7 @@ impl LogQlEngine {
     /// Returns the warnings and statistics of the queries so far.
     #[must_use]
     pub fn report(&self) -> LogQlReport {
-        *self.report.lock()
+        self.report.lock().clone()
     }
 
     /// Runs a range query. `limit` applies to log queries.
@@ -173,6 +173,7 @@ impl LogQlEngine {
                 let session =
                     self.open(scope, tenants, &query.selectors(), near_of(&log)).await?.seeing(&log);
                 session.1.describe(&log.to_string());
+                self.report.lock().discards = session.0.view.discard_hints(range);
                 session
                     .work(label_range(&log, range), move |session| {
                         Ok(LogQlResult::Lines(session.lines(&log, range, limit, direction)?))
@@ -215,11 +216,13 @@ impl LogQlEngine {
             start_ns: all.start_ns.min(one.start_ns),
             end_ns: all.end_ns.max(one.end_ns),
         });
+        let range = range.unwrap_or(TimeRange::ALL);
         session.1.describe(&metric.to_string());
+        self.report.lock().discards = session.0.view.discard_hints(range);
         let metric = metric.clone();
         let evaluate =
             move |session: &mut LogQlContext| Ok(LogQlResult::Metric(session.metric(&metric, steps)?));
-        session.work(range.unwrap_or(TimeRange::ALL), evaluate).await
+        session.work(range, evaluate).await
     }
 
     /// Explains how a query would be executed.

@@ -27,8 +27,10 @@ impl From<&QueryLimits> for LogQlOptions {
 }
 
 /// Warnings and statistics of the queries of a request.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct LogQlReport {
+    /// Warnings about discarded entries in the time range of the last query.
+    pub discards: Vec<String>,
     /// Whether a quantile came from a sketch, because its values did not fit into memory.
     pub is_approximate: bool,
     /// Whether series were omitted.

@@ -2,6 +2,7 @@
 //!
 //! It can read rows only through this type, so every row passes the same final namespace check (NS-2).
 
+use super::discards::discard_hints;
 use super::semantic::SemanticTarget;
 use super::service::on_query_thread;
 use super::validated::{ValidatedRequest, authorize_row};
@@ -133,6 +134,11 @@ impl AuthorizedView {
     /// The entries that are scanned because the backfill of the index has not reached them.
     pub(crate) fn unindexed_entries(&self) -> u64 {
         self.view.unindexed_entries()
+    }
+
+    /// Reports the entries of a time range that were discarded instead of stored.
+    pub(crate) fn discard_hints(&self, range: TimeRange) -> Vec<String> {
+        discard_hints(&self.view.manifest, self.names.iter().map(String::as_str), range)
     }
 
     /// Finds the first rows in time order.

@@ -13,6 +13,7 @@ mod changes;
 mod delete;
 mod delete_preview;
 mod delete_status;
+mod discards;
 mod error;
 mod export;
 mod fields;

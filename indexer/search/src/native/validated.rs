@@ -1,5 +1,6 @@
 //! Validates a request, and decides whether its text is a query or a plain-English question.
 
+use super::discards::discard_hints;
 use super::resolve::{ParsedQuery, hints_of_unknown};
 use super::semantic::SemanticTarget;
 use super::{QueryRequest, ResponseInfo, SearchError, backfill_warning};
@@ -139,6 +140,8 @@ impl ValidatedRequest {
         {
             hints.push("the stages after | are ignored: they apply only to search and export".to_owned());
         }
+        let range = self.parsed.range.intersect(&query.expr.time_bounds());
+        hints.extend(discard_hints(&view.manifest, self.names.iter().map(String::as_str), range));
         let unindexed_entries = view.unindexed_entries();
         ResponseInfo {
             unindexed_entries,

@@ -245,16 +245,16 @@ fn the_purge_deadline_is_passed_only_if_it_is_set() {
 fn the_namespace_options_are_passed_only_if_they_are_set() {
     for (name, is_prefixed) in [(None, false), (Some("nodes"), true)] {
         let pod = pod_of(&indexer(
-            &cluster(&json!({ "indexers": { "defaultNamespace": name, "tenantNamespaces": is_prefixed } })),
+            &cluster(&json!({ "indexers": { "defaultNamespace": name, "tenantNamespaces": is_prefixed,
+                "mergeTenants": is_prefixed } })),
             &[1],
             "i",
             "a",
         ));
         assert_eq!(variable(&pod.containers[0], "SILTSTONE_DEFAULT_NAMESPACE").as_deref(), name);
-        assert_eq!(
-            variable(&pod.containers[0], "SILTSTONE_TENANT_NAMESPACES").as_deref(),
-            is_prefixed.then_some("true")
-        );
+        for name in ["SILTSTONE_TENANT_NAMESPACES", "SILTSTONE_MERGE_TENANTS"] {
+            assert_eq!(variable(&pod.containers[0], name).as_deref(), is_prefixed.then_some("true"));
+        }
     }
 }
 

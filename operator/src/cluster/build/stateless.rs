@@ -45,6 +45,8 @@ pub(crate) fn indexer(cluster: &SearchCluster, members: &[u64], image: &str, spe
         variables.extend(
             (indexers.tenant_namespaces == Some(true)).then(|| env("SILTSTONE_TENANT_NAMESPACES", "true")),
         );
+        variables
+            .extend((indexers.merge_tenants == Some(true)).then(|| env("SILTSTONE_MERGE_TENANTS", "true")));
         variables.extend(indexers.logql_series.map(|max| env("SILTSTONE_LOGQL_SERIES", max.to_string())));
         variables.extend(indexers.logql_lines.map(|max| env("SILTSTONE_LOGQL_LINES", max.to_string())));
     }
