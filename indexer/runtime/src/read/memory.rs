@@ -378,7 +378,12 @@ impl MemoryCache {
 
     /// Evicts the items of replaced data. Running queries retain their references.
     pub(super) fn forget(&self, is_replaced: impl Fn(&CacheKey) -> bool) {
-        self.items.retain(|key, _| matches!(key, CacheKey::GivenUp) || !is_replaced(key));
+        // `retain` would hold the lock of the only shard throughout. The iterator takes it for each item.
+        for (key, _item) in self.items.iter() {
+            if key != CacheKey::GivenUp && is_replaced(&key) {
+                self.items.remove(&key);
+            }
+        }
     }
 }
 
@@ -406,6 +411,22 @@ mod tests {
         assert_eq!(cache.get_linked::<u64>(&key(0)), None);
         put(0, 7);
         assert_eq!(cache.get_linked(&key(0)), Some(Arc::new(7_u64)));
+    }
+
+    #[test]
+    fn lookups_proceed_while_replaced_items_are_evicted() {
+        let cache = Arc::new(MemoryCache::new(1 << 20));
+        let kept = || CacheKey::Footer(SegmentId(1));
+        load(&cache, kept());
+        (0..10).for_each(|id| load(&cache, CacheKey::Pack(PackId(id))));
+        cache.forget(|key| {
+            let (sender, found) = std::sync::mpsc::channel();
+            let cache = Arc::clone(&cache);
+            std::thread::spawn(move || sender.send(cache.get_any(&kept()).is_some()));
+            assert_eq!(found.recv_timeout(Duration::from_secs(60)), Ok(true));
+            *key != kept()
+        });
+        assert_eq!(cache.held(CacheKind::Chunks).bytes, 0);
     }
 
     #[test]
