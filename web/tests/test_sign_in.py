@@ -181,7 +181,11 @@ def test_every_api_accepts_the_tokens_of_the_provider_and_of_kubernetes(
 
 def test_mcp_clients_are_directed_to_the_provider(first: Server, provider: Provider) -> None:
     metadata = first.send("/.well-known/oauth-protected-resource/mcp", None, headers={"host": "logs.example"})
-    expected = {"resource": "https://logs.example/mcp", "authorization_servers": [provider.issuer]}
+    expected = {
+        "resource": "https://logs.example/mcp",
+        "authorization_servers": [provider.issuer],
+        "scopes_supported": ["openid", "email", "profile"],
+    }
     assert metadata == (200, expected)
 
 

@@ -39,7 +39,8 @@ pub(crate) struct OidcArgs {
         requires = "oidc_issuer_url"
     )]
     pub oidc_audiences: Vec<String>,
-    /// Comma-separated scopes that the web UI requests in addition to openid. Default: email,profile.
+    /// Comma-separated scopes that the web UI and MCP clients request in addition to openid. Default:
+    /// email,profile.
     #[arg(
         long,
         env = "SILTSTONE_OIDC_SCOPES",

@@ -18,6 +18,9 @@ pub trait SignIn: Send + Sync {
 
     /// Returns the provider's issuer URL, at which other clients can sign in.
     fn issuer(&self) -> &str;
+
+    /// Returns the scopes that a token needs for the claims that identify its user.
+    fn scopes(&self) -> Vec<&str>;
 }
 
 /// A browser's request to sign in.

@@ -57,14 +57,18 @@ async fn config(State(authenticator): State<Arc<dyn Authenticator>>) -> Response
     uncached(json!({"oidc": authenticator.sign_in().is_some()}))
 }
 
-/// Tells MCP clients where to obtain a token. Source: RFC 9728.
+/// Tells MCP clients where to obtain a token, and which scopes to request. Source: RFC 9728.
 async fn mcp_resource(
     State(authenticator): State<Arc<dyn Authenticator>>,
     headers: HeaderMap,
 ) -> Result<Response, SignInError> {
     let host = headers.get(header::HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();
-    let issuer = provider(authenticator.as_ref())?.issuer();
-    Ok(uncached(json!({"resource": format!("https://{host}/mcp"), "authorization_servers": [issuer]})))
+    let provider = provider(authenticator.as_ref())?;
+    Ok(uncached(json!({
+        "resource": format!("https://{host}/mcp"),
+        "authorization_servers": [provider.issuer()],
+        "scopes_supported": provider.scopes(),
+    })))
 }
 
 async fn begin(

@@ -14,14 +14,11 @@ impl SignIn for OidcAuthenticator {
         let mut url =
             required(self.discovery.current().await?.authorization.as_ref(), "authorization_endpoint")?;
         let (state, verifier) = (random_text()?, random_text()?);
-        let extra_scopes =
-            self.config.scopes.iter().map(String::as_str).filter(|scope| !["", "openid"].contains(scope));
-        let scope = std::iter::once("openid").chain(extra_scopes).collect::<Vec<_>>().join(" ");
         url.query_pairs_mut()
             .append_pair("response_type", "code")
             .append_pair("client_id", &self.config.client_id)
             .append_pair("redirect_uri", &request.redirect_uri)
-            .append_pair("scope", &scope)
+            .append_pair("scope", &self.scopes().join(" "))
             .append_pair("state", &state)
             .append_pair("nonce", &nonce_of(&verifier))
             .append_pair("code_challenge", &hash(&verifier))
@@ -58,6 +55,12 @@ impl SignIn for OidcAuthenticator {
 
     fn issuer(&self) -> &str {
         &self.config.issuer
+    }
+
+    fn scopes(&self) -> Vec<&str> {
+        let extra =
+            self.config.scopes.iter().map(String::as_str).filter(|scope| !["", "openid"].contains(scope));
+        std::iter::once("openid").chain(extra).collect()
     }
 }
 
