@@ -289,6 +289,23 @@ fn public_address_without_tokens_is_rejected() {
 }
 
 #[test]
+fn public_address_with_tokens_requires_tls_or_an_explicit_flag() {
+    let data = tempfile::tempdir().unwrap();
+    // The file does not exist, so no server starts.
+    let tokens = data.path().join("absent.json");
+    let dev = ["dev", "--data", data.path().to_str().unwrap(), "--tokens", tokens.to_str().unwrap()];
+    for (flags, error) in [
+        ("--listen 0.0.0.0:0", "without TLS"),
+        ("--listen 127.0.0.1:0 --listen-http 0.0.0.0:0", "without TLS"),
+        ("--listen 0.0.0.0:0 --insecure", "absent.json"),
+        ("--listen 127.0.0.1:0", "absent.json"),
+    ] {
+        let output = cli_with(&Vec::from_iter(dev.into_iter().chain(flags.split(' '))), None, None);
+        assert!(text(&output.stderr).contains(error), "{flags}: {}", text(&output.stderr));
+    }
+}
+
+#[test]
 fn data_directory_is_exclusive_and_errors_are_specific() {
     let data = tempfile::tempdir().unwrap();
     let server = Server::start(data.path(), &[]);
@@ -364,7 +381,7 @@ fn a_corrupt_object_is_an_error_that_names_it() {
     );
 }
 
-fn files_under(dir: &std::path::Path) -> Vec<std::path::PathBuf> {
+pub(crate) fn files_under(dir: &std::path::Path) -> Vec<std::path::PathBuf> {
     let mut files = Vec::new();
     for entry in std::fs::read_dir(dir).unwrap() {
         let path = entry.unwrap().path();

@@ -26,16 +26,19 @@ pub(crate) async fn check(nodes: &Nodes, reader: &str) -> Result<()> {
 fn visit(child: &mut Child) -> Result<()> {
     let mut url = String::new();
     BufReader::new(child.stdout.as_mut().context("it has no output")?).read_line(&mut url)?;
-    let address = url.trim().trim_start_matches("http://").trim_end_matches('/');
-    for (path, expected) in [
-        ("/", "<title>Siltstone"),
-        ("/api/v1/changes?namespace=*&all=true", "order <*> was paid"),
-        ("/api/v1/count?namespace=*&by=namespace", "\"values_total\":1"),
-        ("/api/v1/search?namespace=elsewhere", "403 Forbidden"),
+    let (address, token) =
+        url.trim().trim_start_matches("http://").split_once("/#token=").context("it prints no token")?;
+    for (path, token, expected) in [
+        ("/", "", "<title>Siltstone"),
+        ("/api/v1/count?namespace=*", "", "401 Unauthorized"),
+        ("/api/v1/changes?namespace=*&all=true", token, "order <*> was paid"),
+        ("/api/v1/count?namespace=*&by=namespace", token, "\"values_total\":1"),
+        ("/api/v1/search?namespace=elsewhere", token, "403 Forbidden"),
     ] {
         let (mut stream, mut response) = (TcpStream::connect(address)?, String::new());
         stream.set_read_timeout(Some(LONG))?;
-        write!(stream, "GET {path} HTTP/1.1\r\nhost: {address}\r\nconnection: close\r\n\r\n")?;
+        write!(stream, "GET {path} HTTP/1.1\r\nhost: {address}\r\nauthorization: Bearer {token}\r\n")?;
+        write!(stream, "connection: close\r\n\r\n")?;
         stream.read_to_string(&mut response)?;
         ensure!(response.contains(expected), "{path} answers {response}");
     }

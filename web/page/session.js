@@ -87,6 +87,15 @@ async function returnFromProvider() {
   localStorage.removeItem(SIGNED_OUT_KEY);
 }
 
+/** Takes the token from a URL that `kubectl siltstone web` printed, and removes it from the address bar. */
+function takeLocalToken() {
+  const token = new URLSearchParams(location.hash.slice(1)).get("token");
+  if (!token || location.hostname !== "127.0.0.1") return false;
+  sessionStorage.setItem(TOKEN_KEY, token);
+  history.replaceState(null, "", redirectUri() + location.search);
+  return true;
+}
+
 function signOut() {
   const session = stored(SESSION_KEY);
   forget();
@@ -131,6 +140,9 @@ export async function startSession(render) {
     "pageshow",
     ({ persisted }) => persisted && localStorage.getItem(SIGNED_OUT_KEY) && location.reload(),
   );
+  // A tab that is already open does not reload for the URL of a new run.
+  addEventListener("hashchange", () => takeLocalToken() && location.reload());
+  takeLocalToken();
   const failure = await returnFromProvider().catch((/** @type {Error} */ error) => error);
   showUser();
   if (failure && !sessionStorage.getItem(TOKEN_KEY)) await showDialog(failure.message);

@@ -89,6 +89,21 @@ pub(crate) async fn reject_cross_site(request: Request, next: Next) -> Result<Re
     Ok(next.run(request).await)
 }
 
+/// Rejects requests without the bearer token that has this hash. Hashes are compared in constant time.
+pub(crate) async fn require_token(
+    State(hash): State<blake3::Hash>,
+    request: Request,
+    next: Next,
+) -> Result<Response, WebError> {
+    let authorization = request.headers().get(header::AUTHORIZATION);
+    let token = authorization.and_then(|value| value.as_bytes().strip_prefix(b"Bearer "));
+    if token.map(blake3::hash) != Some(hash) {
+        let message = "missing or invalid token; use the one in the URL that `kubectl siltstone web` printed";
+        return Err(tonic::Status::unauthenticated(message).into());
+    }
+    Ok(next.run(request).await)
+}
+
 pub(crate) fn is_local(site: &[u8]) -> bool {
     let uri = Uri::try_from(site).unwrap_or_default();
     let host = uri.host().unwrap_or_default();

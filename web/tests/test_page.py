@@ -173,6 +173,12 @@ def test_invalid_token_prompts_again_and_valid_token_gets_its_permissions(page: 
     assert TEAM not in page.url
 
 
+def test_the_token_of_a_local_url_signs_in_and_leaves_the_address_bar(page: Page, server: Server) -> None:
+    page.goto(f"{server.url}/?{urlencode({'namespace': 'platform', **HOUR})}#token={TEAM}")
+    expect(page.locator("#error")).to_contain_text("permission denied: team cannot read")
+    assert TEAM not in page.url
+
+
 @pytest.mark.parametrize(("width", "scheme"), [(1440, "light"), (1024, "dark"), (360, "light")])
 def test_views_have_no_overlaps_or_accessibility_violations(
     page: Page, width: int, scheme: Literal["light", "dark"]

@@ -182,8 +182,22 @@ pub(crate) struct PortArgs {
     /// Private key for --serve-cert, in PEM format.
     #[arg(long, env = "SILTSTONE_SERVE_KEY", value_name = "FILE", requires = "serve_cert")]
     pub serve_key: Option<PathBuf>,
+    /// Allow a non-loopback gRPC or HTTP address without --serve-cert, for example behind a proxy that
+    /// terminates TLS. Tokens then travel in plaintext.
+    #[arg(long, env = "SILTSTONE_INSECURE", value_parser = clap::builder::BoolishValueParser::new())]
+    pub insecure: bool,
     #[command(flatten)]
     pub limits: LimitArgs,
+}
+
+impl PortArgs {
+    /// Returns an address at which the server would receive tokens from other machines in plaintext.
+    pub(crate) fn plaintext_address(&self) -> Option<SocketAddr> {
+        let has_tokens = self.tokens.is_some() || self.access.is_some();
+        let mut addresses = self.listen_http.into_iter().chain([self.listen]);
+        let public = addresses.find(|address| !address.ip().is_loopback());
+        public.filter(|_| has_tokens && self.serve_cert.is_none() && !self.insecure)
+    }
 }
 
 impl Default for PortArgs {
@@ -212,6 +226,7 @@ impl Default for PortArgs {
             external_url: None,
             serve_cert: None,
             serve_key: None,
+            insecure: false,
             limits: LimitArgs::default(),
         }
     }

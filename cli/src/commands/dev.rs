@@ -25,6 +25,12 @@ pub(crate) async fn start(args: &DevArgs) -> Result<Process, Failure> {
 
 /// Starts the configured roles and listens on the given ports.
 async fn start_on(node: NodeConfig, ports: &PortArgs, group_tls: &TlsArgs) -> Result<Process, Failure> {
+    if let Some(address) = ports.plaintext_address() {
+        return Err(Failure::usage(format!(
+            "cannot listen on {address} without TLS, because tokens would travel in plaintext; pass \
+             --serve-cert and --serve-key, or --insecure if a proxy or the network encrypts them"
+        )));
+    }
     let node = ports.limits.applied_to(node);
     #[cfg(feature = "jemalloc")]
     if let Some(limit_bytes) = node.memory_bytes_max {

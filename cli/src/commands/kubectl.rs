@@ -124,8 +124,7 @@ enum KubectlCommand {
 
 #[derive(Args, Debug)]
 struct WebArgs {
-    /// Port on 127.0.0.1; 0 selects a free port. As with kubectl proxy, any user of this machine can use it
-    /// with your permissions.
+    /// Port on 127.0.0.1; 0 selects a free port. Requests need the random token in the printed URL.
     #[arg(long, default_value_t = 7080)]
     port: u16,
     #[command(flatten)]
@@ -299,9 +298,10 @@ async fn web(args: &WebArgs, screen: &mut Screen) -> Result<(), Failure> {
         ))
     };
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, args.port)).await.map_err(failed)?;
-    screen.line(&format!("http://{}/", listener.local_addr().map_err(failed)?))?;
+    let token = format!("{:032x}", rand::random::<u128>());
+    screen.line(&format!("http://{}/#token={token}", listener.local_addr().map_err(failed)?))?;
     screen.flush()?;
-    siltstone_web::serve_locally(listener, &client).await.map_err(failed)
+    siltstone_web::serve_locally(listener, &client, &token).await.map_err(failed)
 }
 
 /// Routes requests to the cluster for as long as the returned port forward is alive.

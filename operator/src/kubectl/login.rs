@@ -2,6 +2,7 @@
 
 use super::credentials::TokenSource;
 use crate::kubectl::{KubectlError, KubernetesArgs, NamespacedName};
+use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine};
 use k8s_openapi::api::authentication::v1::{TokenRequest, TokenRequestSpec};
 use k8s_openapi::api::core::v1::ServiceAccount;
 use kube::api::PostParams;
@@ -19,6 +20,9 @@ use tonic::codegen::http::Uri;
 const AUDIENCE: &str = "siltstone";
 /// The requested token lifetime: the shortest that is accepted everywhere.
 const TOKEN_SECONDS: i64 = 3_600;
+/// How long a ServiceAccount uses its own token after a token request was forbidden. The kubelet replaces a
+/// token at least two minutes before it expires.
+const FORBIDDEN_RETRY_MS: i64 = 60_000;
 /// How often the token is checked. The library renews an exec plugin's token during its last minute.
 const CHECK_EVERY: Duration = Duration::from_secs(10);
 
@@ -78,8 +82,8 @@ impl Kubernetes {
         if self.args.all_namespaces { "*" } else { self.client.default_namespace() }
     }
 
-    /// Returns the token for Siltstone: the user's own, or one for a ServiceAccount. It is renewed until the
-    /// last receiver is dropped.
+    /// Returns the token for Siltstone: one for a ServiceAccount if possible, or else the user's own. It is
+    /// renewed until the last receiver is dropped.
     ///
     /// # Errors
     /// [`KubectlError::NoToken`], or [`KubectlError::Api`] if the token request fails.
@@ -107,13 +111,20 @@ impl Kubernetes {
     }
 
     async fn issue(&self) -> Result<IssuedToken, KubectlError> {
-        match &self.args.service_account {
-            Some(account) => self.issue_for(account).await,
-            // The source knows when the token expires.
-            None => Ok(IssuedToken {
-                token: current(self.source.as_ref()).await?.ok_or(KubectlError::NoToken)?,
-                renew_at_ms: 0,
-            }),
+        if let Some(account) = &self.args.service_account {
+            return self.issue_for(account).await;
+        }
+        let token = current(self.source.as_ref()).await?.ok_or(KubectlError::NoToken)?;
+        // The source knows when the token expires.
+        let Some(account) = service_account_of(&token) else {
+            return Ok(IssuedToken { token, renew_at_ms: 0 });
+        };
+        // Anyone who can modify the indexers could use this token against the API server.
+        match self.issue_for(&account).await {
+            Err(KubectlError::Api { forbidden: true, .. }) => {
+                Ok(IssuedToken { token, renew_at_ms: SystemClock.now_ms() + FORBIDDEN_RETRY_MS })
+            }
+            issued => issued,
         }
     }
 
@@ -142,6 +153,15 @@ impl Kubernetes {
         let token = issued.status.and_then(|status| status.token).ok_or_else(nothing)?;
         Ok(IssuedToken { token, renew_at_ms: SystemClock.now_ms() + seconds * 500 })
     }
+}
+
+/// Returns the ServiceAccount that a token claims to belong to. Kubernetes issues tokens for no other users.
+fn service_account_of(token: &str) -> Option<NamespacedName> {
+    let claims = BASE64_URL_SAFE_NO_PAD.decode(token.split('.').nth(1)?).ok()?;
+    let claims: serde_json::Value = serde_json::from_slice(&claims).ok()?;
+    let (namespace, name) =
+        claims["sub"].as_str()?.strip_prefix("system:serviceaccount:")?.split_once(':')?;
+    Some(NamespacedName { namespace: namespace.to_owned(), name: name.to_owned() })
 }
 
 async fn current(source: Option<&TokenSource>) -> Result<Option<String>, KubectlError> {

@@ -23,9 +23,14 @@ async fn api_server() -> SocketAddr {
         }
     };
     let echo = |headers: HeaderMap| async move { headers["authorization"].to_str().unwrap().to_owned() };
+    let forbid = async || {
+        let status = json!({"kind": "Status", "status": "Failure", "reason": "Forbidden", "code": 403});
+        (axum::http::StatusCode::FORBIDDEN, Json(status))
+    };
     let routes = Router::new()
         .route("/whoami", get(echo))
-        .route("/api/v1/namespaces/shop/serviceaccounts/reader/token", post(issue));
+        .route("/api/v1/namespaces/shop/serviceaccounts/reader/token", post(issue))
+        .route("/api/v1/namespaces/shop/serviceaccounts/plain/token", post(forbid));
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
     tokio::spawn(axum::serve(listener, routes).into_future());
@@ -101,6 +106,18 @@ async fn the_token_of_a_service_account_is_requested_again() {
     let mut token =
         Kubernetes::login(&args).await.unwrap().token_checked_every(Duration::from_millis(5)).await.unwrap();
     becomes(&mut token, |token| token.starts_with("issued-") && token != "issued-0").await;
+}
+
+#[tokio::test]
+async fn a_service_account_sends_its_own_token_only_if_it_cannot_request_one_for_siltstone() {
+    for (account, is_exchanged) in [("reader", true), ("plain", false)] {
+        let claims = json!({"sub": format!("system:serviceaccount:shop:{account}")}).to_string();
+        let own = format!("e30.{}.signature", BASE64_URL_SAFE_NO_PAD.encode(claims));
+        let dir = tempfile::tempdir().unwrap();
+        let args = args_of(dir.path(), &cluster().await, &json!({"token": own}));
+        let sent = Kubernetes::login(&args).await.unwrap().issue().await.unwrap().token;
+        assert_eq!(sent, if is_exchanged { "issued-0" } else { own.as_str() });
+    }
 }
 
 #[tokio::test]
