@@ -1973,7 +1973,7 @@ spec:
                 nullable: true
                 properties:
                   inMetrics:
-                    description: "Whether the unauthenticated metrics port shows the names of namespaces, teams and indexes. Default:\ntrue."
+                    description: "Whether the unauthenticated metrics port shows the names of namespaces, teams and indexes. Default:\nfalse."
                     nullable: true
                     type: boolean
                   inherit:
@@ -4128,6 +4128,10 @@ spec:
                 maxLength: 4096
                 nullable: true
                 type: string
+              samples:
+                description: "Send log lines with the alerts, which Alertmanager's users can then read. Default: false."
+                nullable: true
+                type: boolean
               suspects:
                 description: "Fire when change detection finds an incident. The query is then an optional filter. Default: false."
                 nullable: true

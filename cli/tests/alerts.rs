@@ -57,7 +57,8 @@ fn an_alert_outlives_its_evaluator_and_resolves_with_its_row() {
     for (namespace, deployment, count) in [("shop", "cart", 2), ("shop", "web", 1), ("bank", "vault", 2)] {
         import_errors(&indexers[other], namespace, deployment, &vec![earlier_s; count]);
     }
-    let create = "alert create errors -n shop --every 1s --window 1h --label team=a --replace --for";
+    let create =
+        "alert create errors -n shop --every 1s --window 1h --label team=a --samples --replace --for";
     indexers[0].ok(&words(&format!("{create} 2s"), ERRORS));
     wait_until("the alert fires", || {
         active(address).first().is_some_and(|alert| alert["annotations"]["samples"].is_string())
@@ -117,6 +118,9 @@ fn a_stored_rule_survives_a_kill_and_is_replayed_with_its_pending_period() {
     let test = "alert test -n shop --since 2026-01-01T00:00 --until 2026-01-01T00:10 -o json";
     let alert: Value = serde_json::from_str(&server.ok(&words(test, "errors"))).unwrap();
     assert_eq!([&alert["fired"], &alert["resolved"]], ["2026-01-01T00:05:00Z", "2026-01-01T00:07:00Z"]);
+    assert_eq!(alert["annotations"], json!({"n": "2"}), "by default, an alert has no log lines");
+    let alert: Value =
+        serde_json::from_str(&server.ok(&words(&format!("{test} --samples"), "errors"))).unwrap();
     assert_eq!(alert["annotations"]["samples"].as_str().unwrap().lines().count(), 2);
     for (flags, query, reason) in [
         ("-n shop", "other", "--replace"),

@@ -1,6 +1,7 @@
 //! The CLI and the Loki routes for deletes: confirmation, permissions and the selection of entries.
 
-use crate::support::{Server, cli_on_terminal, cli_with, dev, send, text};
+use crate::failures::files_under;
+use crate::support::{Server, cli_on_terminal, cli_with, dev, send, text, wait_until};
 use serde_json::{Value, json};
 use siltstone_proto::v1::SettleRequest;
 use siltstone_proto::v1::admin_client::AdminClient;
@@ -315,6 +316,42 @@ async fn escaped_words_are_found_and_deleted_by_their_decoded_spelling() {
     }
     assert_eq!(delete(&server, ANN, &["-n", "shop", "Müller OR Ошибка", "--yes"])[0]["count"], 2);
     assert_eq!(bodies(&server, "shop"), [lines[2].1, lines[3].1]);
+}
+
+#[test]
+fn giving_up_a_damaged_object_needs_the_delete_permission_shows_the_count_and_is_audited() {
+    let (data, server) = filled(&LINES);
+    let mut key = String::new();
+    server.kill();
+    for file in files_under(&data.path().join("data/objects")) {
+        let name = file.to_str().unwrap();
+        if name.contains("/batches/") {
+            std::fs::write(&file, "").unwrap();
+            key = key.max(name[name.find("/v1/").unwrap() + 1..].to_owned());
+        }
+    }
+    let mut server = Server::spawn(dev("data".as_ref(), &["--tokens", "tokens"]).current_dir(data.path()));
+    let advice = format!("siltstone delete damaged {key}");
+    wait_until("the status names the command", || {
+        text(&server.cli(&["status", "-o", "json", "--token", ROOT]).stdout).contains(&advice)
+    });
+    assert_fails(&server, ROOT, &["damaged", &key], 2, "--yes");
+    assert_fails(&server, EDITOR, &["damaged", &key, "--yes"], 1, "permission denied");
+    for flag in ["--dry-run", "--yes"] {
+        let [result] = &delete(&server, ROOT, &["damaged", &key, flag])[..] else { panic!("one namespace") };
+        assert_eq!([&result["namespace"], &result["count"]], [&json!("bank"), &json!(3)]);
+    }
+    assert_eq!(bodies(&server, "bank"), [""; 0]);
+    for (user, outcome, entries) in
+        [("editor", "denied", None), ("root", "ok", Some(3)), ("root", "ok", Some(3))]
+    {
+        let event: Value = serde_json::from_str(&server.process.line()).unwrap();
+        assert_eq!([&event["user"], &event["action"], &event["outcome"]], [user, "delete_damaged", outcome]);
+        assert!(
+            event["details"]["entries"].as_u64() == entries && event["details"]["object"] == key,
+            "{event}"
+        );
+    }
 }
 
 #[test]

@@ -133,7 +133,8 @@ async fn any_number_of_values_is_counted_and_too_many_patterns_are_rejected_with
 #[tokio::test]
 async fn usage_by_namespace_work_and_pool_matches_store_totals() {
     let dir = tempfile::tempdir().unwrap();
-    let server = filled(dir.path(), &[("SILTSTONE_POOL", "night")]).await;
+    let server =
+        filled(dir.path(), &[("SILTSTONE_POOL", "night"), ("SILTSTONE_USAGE_NAMESPACES", "100")]).await;
     server.ok(&["search", "-n", "shop", "-n", "made-up", "order", "--limit", "7"]);
     let of_namespace = |resource: &str, values: &[&str]| {
         sum(&server.metrics(), &format!("namespace_usage_{resource}_total"), values)

@@ -11,6 +11,7 @@ mod costs;
 mod crash;
 mod damaged_indexes;
 mod damaged_manifests;
+mod damaged_objects;
 mod declared_vectors;
 mod dropped;
 mod embed;

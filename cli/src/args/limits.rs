@@ -38,8 +38,8 @@ pub(crate) struct LimitArgs {
     /// Pool that the usage and cost of this process are attributed to. Default: default.
     #[arg(long, env = "SILTSTONE_POOL", value_name = "NAME")]
     pool: Option<String>,
-    /// Number of namespaces, busiest first, that get their own usage metrics. With 0, no metric has a
-    /// namespace label. Default: 100.
+    /// Number of namespaces, busiest first, that get their own usage metrics. Above 0, the unauthenticated
+    /// metrics port shows the names of namespaces, teams, indexes and rules. Default: 0.
     #[arg(long, env = "SILTSTONE_USAGE_NAMESPACES", value_name = "N")]
     usage_namespaces: Option<usize>,
     /// Interval at which usage is saved for cost reports. A crash loses up to one interval. An idle process

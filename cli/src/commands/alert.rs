@@ -86,6 +86,10 @@ pub(crate) struct RuleArgs {
     /// Label for every alert, such as severity=page. Can be repeated.
     #[arg(long, value_name = "NAME=VALUE", value_parser = label)]
     label: Vec<(String, String)>,
+    /// Send log lines with the alerts. Alertmanager's users can then read them without permission for the
+    /// namespace.
+    #[arg(long)]
+    samples: bool,
     #[command(flatten)]
     common: StatusArgs,
 }
@@ -116,6 +120,7 @@ impl RuleArgs {
             pending_for: self.pending_for.unwrap_or(base.pending_for),
             baseline: self.baseline.unwrap_or(base.baseline),
             labels: base.labels.into_iter().chain(self.label).collect(),
+            samples: self.samples || base.samples,
         }
     }
 }
@@ -194,7 +199,7 @@ fn rule_json(status: AlertRuleStatus) -> Value {
         "namespace": rule.namespace, "name": rule.name, "query": rule.query, "suspects": rule.suspects,
         "every": rule.every, "window": rule.window, "for": rule.pending_for, "baseline": rule.baseline,
         "labels": rule.labels, "state": state, "pending": status.pending, "firing": status.firing,
-        "error": status.error,
+        "error": status.error, "samples": rule.samples,
     })
 }
 

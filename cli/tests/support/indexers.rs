@@ -52,7 +52,7 @@ impl Indexers {
             siltstone(&["indexer", "--listen", "127.0.0.1:0", "--listen-metrics", "127.0.0.1:0"]);
         command.args(["--group", &self.group.addresses(), "--store", &self.store]);
         command.arg("--data").arg(self.dir.path().join(format!("indexer-{number}")));
-        command.envs(variables.iter().copied());
+        command.env("SILTSTONE_USAGE_NAMESPACES", "100").envs(variables.iter().copied());
         self.servers.push(Some(Server::spawn(command.args(flags).envs(self.variables.clone()))));
         number
     }

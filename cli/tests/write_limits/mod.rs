@@ -12,7 +12,8 @@ use std::io::{Read, Write};
 use std::net::TcpStream;
 
 /// A long store timeout, so that a busy machine is not mistaken for a store outage.
-const FLAGS: [&str; 4] = ["--store-answer-ms-max", "20000", "--listen-metrics", "127.0.0.1:0"];
+const FLAGS: [&str; 6] =
+    ["--store-answer-ms-max", "20000", "--listen-metrics", "127.0.0.1:0", "--usage-namespaces", "100"];
 
 /// The entries that keep a limit of one per second busy.
 const MANY: usize = 400;
@@ -158,7 +159,7 @@ fn limit_rejects_its_namespace_retryably_without_affecting_others() {
     );
     server.kill();
 
-    let server = Server::start(dir.path(), &[&FLAGS[..], &["--usage-namespaces", "0"]].concat());
+    let server = Server::start(dir.path(), &FLAGS[..4]);
     assert!(!passes(&server, ("bank", "web"), "storage quota"), "limits survive a restart");
     server.ok(&words("index create of-bank --prefix bank/web"));
     let page = server.metrics();
@@ -166,6 +167,9 @@ fn limit_rejects_its_namespace_retryably_without_affecting_others() {
         !page.contains("bank") && metric(&server, "storage_quota_ratio{target=\"(other)\"}") > 1.0,
         "{page}"
     );
+    for total in ["index_bytes{index=\"(other)\"}", "cpu_seconds_total{log_namespace=\"(other)\""] {
+        assert!(page.contains(total), "no {total} in {page}");
+    }
     server.ok(&words("write-limit unset storage -n bank"));
     assert!(passes(&server, ("bank", "web"), ""));
     for wrong in [

@@ -6,10 +6,12 @@
 //! and a global registry, which tests in one process would share.
 
 mod families;
+mod hide;
 mod serve;
 mod text;
 
 pub use families::MetricFamilies;
+pub use hide::{OTHER_NAMES, hide_label};
 pub use prometheus::proto::MetricFamily;
 pub use serve::{MetricsSource, serve};
 pub use text::encode;

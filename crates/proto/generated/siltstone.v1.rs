@@ -3414,6 +3414,26 @@ pub struct RemoveNamespaceResponse {
     #[prost(message, optional, tag = "1")]
     pub result: ::core::option::Option<DeleteResult>,
 }
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct DeleteDamagedRequest {
+    /// The key of the object, as in the server's status.
+    #[prost(string, tag = "1")]
+    pub object: ::prost::alloc::string::String,
+    /// Only counts the entries.
+    #[prost(bool, tag = "2")]
+    pub dry_run: bool,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct DeleteDamagedResponse {
+    /// By namespace. Empty if all entries are readable.
+    #[prost(map = "string, message", tag = "1")]
+    pub results: ::std::collections::HashMap<
+        ::prost::alloc::string::String,
+        DeleteResult,
+    >,
+    #[prost(string, repeated, tag = "2")]
+    pub hints: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+}
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct DeleteResult {
     /// The number of entries that were deleted or, with `dry_run`, would be.
@@ -4130,6 +4150,31 @@ pub mod admin_client {
                 .insert(GrpcMethod::new("siltstone.v1.Admin", "RemoveNamespace"));
             self.inner.unary(req, path, codec).await
         }
+        /// Deletes the entries that cannot be read from a damaged object, in the namespaces in which the caller may delete.
+        pub async fn delete_damaged(
+            &mut self,
+            request: impl tonic::IntoRequest<super::DeleteDamagedRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::DeleteDamagedResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/siltstone.v1.Admin/DeleteDamaged",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("siltstone.v1.Admin", "DeleteDamaged"));
+            self.inner.unary(req, path, codec).await
+        }
         /// Reports whether the bytes of deleted entries are still stored, for the namespaces that the caller may administer or delete in.
         pub async fn get_delete_status(
             &mut self,
@@ -4291,6 +4336,14 @@ pub mod admin_server {
             request: tonic::Request<super::RemoveNamespaceRequest>,
         ) -> std::result::Result<
             tonic::Response<super::RemoveNamespaceResponse>,
+            tonic::Status,
+        >;
+        /// Deletes the entries that cannot be read from a damaged object, in the namespaces in which the caller may delete.
+        async fn delete_damaged(
+            &self,
+            request: tonic::Request<super::DeleteDamagedRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::DeleteDamagedResponse>,
             tonic::Status,
         >;
         /// Reports whether the bytes of deleted entries are still stored, for the namespaces that the caller may administer or delete in.
@@ -5081,6 +5134,51 @@ pub mod admin_server {
                     };
                     Box::pin(fut)
                 }
+                "/siltstone.v1.Admin/DeleteDamaged" => {
+                    #[allow(non_camel_case_types)]
+                    struct DeleteDamagedSvc<T: Admin>(pub Arc<T>);
+                    impl<
+                        T: Admin,
+                    > tonic::server::UnaryService<super::DeleteDamagedRequest>
+                    for DeleteDamagedSvc<T> {
+                        type Response = super::DeleteDamagedResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::DeleteDamagedRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Admin>::delete_damaged(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = DeleteDamagedSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
                 "/siltstone.v1.Admin/GetDeleteStatus" => {
                     #[allow(non_camel_case_types)]
                     struct GetDeleteStatusSvc<T: Admin>(pub Arc<T>);
@@ -5658,6 +5756,9 @@ pub struct AlertRule {
         ::prost::alloc::string::String,
         ::prost::alloc::string::String,
     >,
+    /// Send log lines with the alerts. Alertmanager's users can then read them without permission for the namespace.
+    #[prost(bool, tag = "10")]
+    pub samples: bool,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct AlertRuleStatus {

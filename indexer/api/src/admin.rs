@@ -294,6 +294,14 @@ impl admin_server::Admin for AdminService {
         self.delete_call(request.metadata()).await?.namespace(request.into_inner()).await.map(Response::new)
     }
 
+    async fn delete_damaged(
+        &self,
+        request: Request<v1::DeleteDamagedRequest>,
+    ) -> Result<Response<v1::DeleteDamagedResponse>, Status> {
+        self.check_searches()?;
+        self.delete_call(request.metadata()).await?.damaged(request.into_inner()).await.map(Response::new)
+    }
+
     async fn get_delete_status(
         &self,
         request: Request<v1::GetDeleteStatusRequest>,

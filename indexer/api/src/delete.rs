@@ -12,7 +12,10 @@ use siltstone_access::{AccessTarget, AuthError};
 use siltstone_core::{AdministerScope, DeleteScope};
 use siltstone_format::manifest::Manifest;
 use siltstone_proto::v1;
-use siltstone_search::native::{DeleteOutcome, DeleteParams, DeleteStatus, SearchEngine, commit_token_of};
+use siltstone_search::native::{
+    DamagedDeletes, DeleteOutcome, DeleteParams, DeleteStatus, SearchEngine, commit_token_of,
+    namespaces_in_object,
+};
 use std::collections::BTreeSet;
 use tonic::Status;
 
@@ -72,6 +75,26 @@ impl DeleteCall<'_> {
         Ok(v1::RemoveNamespaceResponse { result: Some(wire_outcome(outcome.map_err(status_of_search)?)) })
     }
 
+    pub(super) async fn damaged(
+        self,
+        request: v1::DeleteDamagedRequest,
+    ) -> Result<v1::DeleteDamagedResponse, Status> {
+        let v1::DeleteDamagedRequest { object, dry_run } = request;
+        let names = namespaces_in_object(&self.manifest, &object);
+        audit::note_namespaces(&names);
+        audit::note_details(|| json!({"object": (!names.is_empty()).then_some(&object), "dry_run": dry_run}));
+        let scope =
+            self.caller.delete_scope(AccessTarget::Namespaces(&names)).await.map_err(status_of_auth)?;
+        let DamagedDeletes { outcomes, hints } =
+            self.engine.delete_damaged(&scope, &object, dry_run).await.map_err(status_of_search)?;
+        audit::note_namespaces(outcomes.keys());
+        let entries: u64 = outcomes.values().map(|outcome| outcome.rows).sum();
+        let ids = Vec::from_iter(outcomes.values().filter_map(|outcome| outcome.id));
+        audit::note_details(|| json!({"entries": entries, "delete_ids": ids}));
+        let results = outcomes.into_iter().map(|(name, outcome)| (name, wire_result(outcome))).collect();
+        Ok(v1::DeleteDamagedResponse { results, hints })
+    }
+
     pub(super) async fn status(
         self,
         request: v1::GetDeleteStatusRequest,
@@ -91,8 +114,12 @@ impl DeleteCall<'_> {
 }
 
 fn wire_outcome(outcome: DeleteOutcome) -> v1::DeleteResult {
+    audit::note_details(|| json!({"entries": outcome.rows, "delete_id": outcome.id}));
+    wire_result(outcome)
+}
+
+fn wire_result(outcome: DeleteOutcome) -> v1::DeleteResult {
     let DeleteOutcome { rows, id, commit, deadline_ms, hints, preview } = outcome;
-    audit::note_details(|| json!({"entries": rows, "delete_id": id}));
     let fields = preview.fields.into_iter().map(|(name, counts)| v1::MatchedField {
         name,
         values_total: counts.values_total,

@@ -35,8 +35,7 @@ pub(super) const fn code_of(kind: ErrorKind) -> Code {
 pub(super) fn status_of(kind: ErrorKind, error: &dyn Display) -> Status {
     let mut message = error.to_string();
     if kind == ErrorKind::Corrupt {
-        message
-            .push_str("; the stored data is corrupt: restore that object from a backup of the object store");
+        message.push_str("; the stored data is corrupt: `siltstone status` shows how to repair it");
     }
     log_failure(kind, &message);
     Status::new(code_of(kind), message)

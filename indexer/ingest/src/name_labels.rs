@@ -7,8 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 /// The maximum number of names that get their own series.
 pub(crate) const TARGETS_MAX: usize = 200;
 
-/// Not a valid name of a namespace.
-pub(crate) const OTHER_TARGETS: &str = "(other)";
+pub(crate) const OTHER_TARGETS: &str = siltstone_metrics::OTHER_NAMES;
 
 #[derive(Default)]
 pub(crate) struct NameLabels {

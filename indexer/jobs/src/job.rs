@@ -2,6 +2,7 @@
 //!
 //! Not handled here: the jobs themselves (`seal`, `merge`, `gc`) and committing objects (`commit`).
 
+use crate::backoff::Backoff;
 use crate::metrics::JobMetrics;
 use crate::named_index::IndexMetrics;
 use prometheus::IntCounter;
@@ -132,6 +133,11 @@ impl JobSession {
     #[must_use]
     pub fn retry_policy(&self) -> &RetryPolicy {
         &self.retry_policy
+    }
+
+    /// Returns an empty record of failed inputs.
+    pub(crate) fn backoff<K: Eq + std::hash::Hash>(&self) -> Backoff<K> {
+        Backoff::new(self.retry_policy.failure())
     }
 
     /// Returns the current epoch and `count` ids allocated under it.

@@ -6,6 +6,7 @@
 //! Each job runs under an epoch (`job`) and commits its objects through `commit`. [`BuildJobs`] runs all of
 //! them except `embed`, which is a role of its own.
 
+mod backoff;
 mod build;
 mod commit;
 pub mod embed;

@@ -7,6 +7,7 @@
 pub mod assignment;
 pub mod cluster;
 pub mod costs;
+pub mod damage_monitor;
 pub mod duplicate_writers;
 pub mod keys;
 pub mod log_throttle;

@@ -2,7 +2,7 @@
 //! here: removing the rows (`purge`).
 
 use super::draft::{TouchedNamespaces, invalid};
-use super::{batch, namespaces, seal};
+use super::{batch, lost_slices, namespaces, seal};
 use siltstone_core::bitmap::{Block, Run};
 use siltstone_core::{ChunkId, CommitIndex, NamespaceId};
 use siltstone_format::{
@@ -36,6 +36,7 @@ pub(super) fn commit(draft: &mut Manifest, commit: &CommitDelete) -> Result<Repl
         .ok_or(Rejection::UnknownNamespace { namespace: commit.namespace })?;
     let rows = match &commit.target {
         DeleteTarget::Namespace => namespaces::drop(draft, &before.name).map(|_| before.visible_rows())?,
+        DeleteTarget::Slices(lost) => lost_slices::remove(draft, commit.namespace, lost)?,
         DeleteTarget::Rows { view, rows } => {
             check_size(rows.chunks())?;
             let mut touched = TouchedNamespaces::default();

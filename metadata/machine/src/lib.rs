@@ -12,6 +12,7 @@ mod epochs;
 mod expiry;
 mod incarnation;
 mod indexes;
+mod lost_slices;
 mod merge;
 mod models;
 mod named_indexes;

@@ -27,6 +27,7 @@ use siltstone_metrics::{MetricFamilies, MetricFamily};
 use siltstone_runtime::Runtime;
 use siltstone_runtime::cluster::{Cluster, PeerPort, StorageUpgrade};
 use siltstone_runtime::costs::CostTracker;
+use siltstone_runtime::damage_monitor;
 use siltstone_runtime::duplicate_writers::DuplicateWriterDetector;
 use siltstone_runtime::metrics::PREFIX;
 use siltstone_runtime::models::ModelCache;
@@ -34,7 +35,7 @@ use siltstone_runtime::problems::BackgroundErrors;
 use siltstone_runtime::read::LiveRows;
 use siltstone_runtime::roles::{Role, RoleError, Roles};
 use siltstone_runtime::storage::{CacheDirectory, DiskCache, ReadStore, StorageHealth, StoreProber};
-use siltstone_runtime::usage::UsageTracker;
+use siltstone_runtime::usage::{UsageTracker, WorkKind};
 use siltstone_search::gpu::{GpuBatcher, GpuPool, GpuWorker};
 use siltstone_search::view::Views;
 use siltstone_store::ObjectStore;
@@ -214,6 +215,7 @@ impl Indexer {
                 EmbedJob::start(config.embed, &runtime, models.clone(), &job_metrics, &mut tasks).await?,
             );
         }
+        tasks.spawn(runtime.usage.background(WorkKind::Merge).scope(damage_monitor::monitor(&runtime)));
         tasks.spawn(deletes::follow(&runtime, ingest.clone()));
         let settler = Settler::start(&runtime, ingest.clone(), build.clone(), embedder.clone());
         Ok(Self {
@@ -348,13 +350,7 @@ impl Indexer {
         .concat();
         if runtime.usage.metric_namespaces_max() == 0 {
             // The name of an index includes that of its namespace.
-            all.retain(|family| {
-                family
-                    .get_metric()
-                    .iter()
-                    .flat_map(|metric| metric.get_label())
-                    .all(|label| label.name() != "index")
-            });
+            all.iter_mut().for_each(|family| siltstone_metrics::hide_label(family, "index"));
         }
         all
     }

@@ -131,9 +131,10 @@ pub(super) fn with_pod_templates(base: String, cluster: &SearchCluster, componen
 /// Adds the fields of `spec.namespaces` that pods need to a digest, which is unchanged if they have their
 /// defaults.
 pub(super) fn with_namespace_settings(base: String, cluster: &SearchCluster) -> String {
-    match [cluster.is_confined(), cluster.hides_names_in_metrics()] {
-        [false, false] => base,
-        settings => digest(&(base, settings)),
+    match (cluster.is_confined(), cluster.shows_names_in_metrics()) {
+        (false, None) => base,
+        (is_confined, Some(true)) => digest(&(base, is_confined, "names in metrics")),
+        (is_confined, shows_names) => digest(&(base, [is_confined, shows_names.is_some()])),
     }
 }
 
@@ -203,11 +204,10 @@ mod tests {
         let namespaces = |settings| {
             digests_of(json!({"store": {"bucket": "logs", "secretName": "s3"}, "namespaces": settings}))
         };
-        assert_eq!(
-            namespaces(json!({"scope": "All", "inMetrics": true, "inherit": ["shop"], "maxRetention": "1y"})),
-            before
-        );
-        for changed in [namespaces(json!({"scope": "Own"})), namespaces(json!({"inMetrics": false}))] {
+        assert_eq!(namespaces(json!({"scope": "All", "inherit": ["shop"], "maxRetention": "1y"})), before);
+        for changed in
+            [json!({"scope": "Own"}), json!({"inMetrics": false}), json!({"inMetrics": true})].map(namespaces)
+        {
             assert!(changed.member == before.member && changed.indexer != before.indexer);
         }
         for limit in ["logqlSeries", "logqlLines"] {

@@ -74,6 +74,9 @@ pub struct LogAlertSpec {
     /// Labels for every alert.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub labels: BTreeMap<String, String>,
+    /// Send log lines with the alerts, which Alertmanager's users can then read. Default: false.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub samples: Option<bool>,
 }
 
 /// Observed state of the rule, updated every minute.

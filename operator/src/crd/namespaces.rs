@@ -41,7 +41,7 @@ pub struct NamespaceSettings {
     #[schemars(length(max = 10), regex(pattern = RETENTION_PATTERN))]
     pub max_retention: Option<String>,
     /// Whether the unauthenticated metrics port shows the names of namespaces, teams and indexes. Default:
-    /// true.
+    /// false.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub in_metrics: Option<bool>,
 }
@@ -59,9 +59,9 @@ impl SearchCluster {
         !self.is_confined() || namespace.is_some() && namespace == self.metadata.namespace.as_deref()
     }
 
-    /// Whether metrics must omit the names of namespaces.
+    /// Whether metrics show the names of namespaces, if the spec sets that.
     #[must_use]
-    pub fn hides_names_in_metrics(&self) -> bool {
-        self.spec.namespaces.as_ref().is_some_and(|namespaces| namespaces.in_metrics == Some(false))
+    pub fn shows_names_in_metrics(&self) -> Option<bool> {
+        self.spec.namespaces.as_ref()?.in_metrics
     }
 }

@@ -20,7 +20,7 @@ impl Definition for LogAlert {
     }
 
     fn put(&self, namespace: Option<&ObjectMeta>) -> (&'static str, Vec<u8>) {
-        let LogAlertSpec { query, suspects, every, window, pending_for, baseline, labels } =
+        let LogAlertSpec { query, suspects, every, window, pending_for, baseline, labels, samples } =
             self.spec.clone();
         let rule = AlertRule {
             namespace: self.namespace().unwrap_or_default(),
@@ -32,6 +32,7 @@ impl Definition for LogAlert {
             pending_for: pending_for.unwrap_or_default(),
             baseline: baseline.unwrap_or_default(),
             labels: labels.into_iter().collect(),
+            samples: samples.unwrap_or_default(),
         };
         let created = namespace.and_then(|namespace| namespace.creation_timestamp.as_ref());
         let request = OperatorAlertRule {

@@ -57,6 +57,7 @@ impl<C: Clock + 'static> TestCluster<C> {
         let mut config = IndexerConfig::default();
         config.ingest.auto_create_namespaces = true;
         config.ingest.writer.flush_interval_ms = 1;
+        config.usage.metric_namespaces_max = 100;
         Self { clock, group, store: Arc::new(MemoryStore::new()), config }
     }
 

@@ -36,6 +36,8 @@ pub(crate) struct DeleteArgs {
 pub(crate) enum DeleteCommand {
     /// Remove a namespace with all its entries. A later write creates it again.
     Namespace(NamespaceArgs),
+    /// Delete the entries that cannot be read from a damaged object, so that their namespaces work again.
+    Damaged(DamagedArgs),
     /// Show whether the bytes of deleted entries are purged from storage, and which backups still contain
     /// them.
     Status(StatusArgs),
@@ -66,6 +68,15 @@ pub(crate) struct NamespaceArgs {
 }
 
 #[derive(Args, Debug)]
+pub(crate) struct DamagedArgs {
+    /// Key of the object, as shown by siltstone status.
+    #[arg(value_name = "KEY")]
+    pub object: String,
+    #[command(flatten)]
+    pub options: DeleteOptions,
+}
+
+#[derive(Args, Debug)]
 pub(crate) struct StatusArgs {
     /// Show this namespace only. Default: all namespaces that you have permission to administer or
     /// delete in.
@@ -88,6 +99,7 @@ impl DeleteArgs {
         match &mut self.command {
             None => &mut self.options.server,
             Some(DeleteCommand::Namespace(args)) => &mut args.options.server,
+            Some(DeleteCommand::Damaged(args)) => &mut args.options.server,
             Some(DeleteCommand::Status(args)) => &mut args.server,
         }
     }

@@ -1,6 +1,7 @@
 //! `siltstone delete`: deletes entries or a namespace, after showing which entries that affects.
 
 mod args;
+mod damaged;
 mod status;
 
 pub(crate) use args::DeleteArgs;
@@ -29,6 +30,7 @@ pub(crate) async fn delete(args: &DeleteArgs, clock: &dyn Clock, screen: &mut Sc
         Some(DeleteCommand::Namespace(args)) => {
             run(&DeleteTarget::Namespace(&args.name), &args.options, screen).await
         }
+        Some(DeleteCommand::Damaged(args)) => damaged::damaged(args, screen).await,
         Some(DeleteCommand::Status(args)) => status::status(args, screen).await,
     }
 }
@@ -37,7 +39,7 @@ fn request_of(args: &DeleteArgs, now_ns: i64) -> Result<DeleteEntriesRequest, Fa
     let (namespace, query) =
         (args.namespace.clone().unwrap_or_default(), args.query.clone().unwrap_or_default());
     // After an option, the name of a subcommand is parsed as a query, which is unlikely to be intended.
-    if let Some(word @ ("status" | "namespace")) = query.split_whitespace().next() {
+    if let Some(word @ ("status" | "namespace" | "damaged")) = query.split_whitespace().next() {
         return Err(Failure::usage(format!(
             "ambiguous query: for the subcommand, put {word} directly after delete; to delete entries with \
              that word, write '\"{word}\"'"
@@ -53,7 +55,7 @@ fn request_of(args: &DeleteArgs, now_ns: i64) -> Result<DeleteEntriesRequest, Fa
     })
 }
 
-async fn run(target: &DeleteTarget<'_>, options: &DeleteOptions, screen: &mut Screen) -> Result<(), Failure> {
+fn must_confirm(options: &DeleteOptions) -> Result<bool, Failure> {
     let must_confirm = !options.yes && !options.dry_run;
     if must_confirm && !io::stdin().is_terminal() {
         return Err(Failure::usage(
@@ -61,6 +63,11 @@ async fn run(target: &DeleteTarget<'_>, options: &DeleteOptions, screen: &mut Sc
              or --dry-run to count",
         ));
     }
+    Ok(must_confirm)
+}
+
+async fn run(target: &DeleteTarget<'_>, options: &DeleteOptions, screen: &mut Screen) -> Result<(), Failure> {
+    let must_confirm = must_confirm(options)?;
     let client = connect(&options.server).await?;
     let mut hints_shown = Vec::new();
     if must_confirm || options.dry_run {

@@ -3,7 +3,7 @@
 use super::{CommitBatch, CommitIndexes, CommitSeal, CommitVectors, NamespaceMerge};
 use crate::manifest::{DeleteState, DeletedRows, ObjectRecord, VectorSetRecord};
 use serde::{Deserialize, Serialize};
-use siltstone_core::{CommitIndex, Epoch, NamespaceId, VectorSetId};
+use siltstone_core::{ChunkId, CommitIndex, Epoch, NamespaceId, VectorSetId};
 
 /// The maximum number of chunks whose rows one command lists. They take at most 2.2 MB, and the log accepts 4
 /// MB.
@@ -35,6 +35,20 @@ pub enum DeleteTarget {
     },
     /// The namespace and all its data.
     Namespace,
+    /// Slices that cannot be read. They are removed immediately, because their chunks could not be sealed
+    /// otherwise. Requires storage version 4.
+    Slices(Vec<LostSlices>),
+}
+
+/// Slices of one unsealed chunk. Those that no longer exist are ignored.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct LostSlices {
+    /// The chunk.
+    pub chunk: ChunkId,
+    /// The first offset of each slice.
+    pub first_offsets: Vec<u16>,
+    /// The total size of their bodies.
+    pub body_bytes: u64,
 }
 
 /// Commits a flush and deletes the rows that its entries replace, atomically. Idempotent, like

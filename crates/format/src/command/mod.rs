@@ -22,7 +22,7 @@ mod vectors;
 pub use batch::{ClientKey, CommitBatch, SliceCommit};
 pub use delete::{
     AdvanceDeletes, CommitDelete, CommitPurge, CommitUpdates, DELETE_CHUNKS_MAX, DeleteTarget, DerivedCommit,
-    NamespacePurge, NamespaceUpdate,
+    LostSlices, NamespacePurge, NamespaceUpdate,
 };
 pub use expiry::{CommitExpiry, EXPIRY_AGE_MS_MIN, NamespaceExpiry};
 pub use indexes::{CommitIndexes, NamespaceIndexChange};
@@ -314,6 +314,7 @@ impl CommandBody {
             | Self::CommitIndexes(_) => 1,
             Self::PutSetting { .. } => 2,
             Self::CommitExpiry(_) => 3,
+            Self::CommitDelete(CommitDelete { target: DeleteTarget::Slices(_), .. }) => 6,
             Self::CommitSealedBatch { .. }
             | Self::CommitDelete(_)
             | Self::CommitUpdates(_)

@@ -11,6 +11,10 @@ const KEY_PREFIX: &str = "alert/";
 
 const RECORD: EnvelopeKind = EnvelopeKind { what: "alert rule", magic: *b"SLar", version: 1 };
 
+/// Version 2 appends [`AlertDefinition::samples`]. It is written only if that is set, which requires storage
+/// version 4.
+const WITH_SAMPLES: EnvelopeKind = EnvelopeKind { version: 2, ..RECORD };
+
 /// What a rule evaluates, and when.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct AlertDefinition {
@@ -26,6 +30,9 @@ pub struct AlertDefinition {
     pub baseline_ns: Option<i64>,
     /// Added to every alert.
     pub labels: BTreeMap<String, String>,
+    /// Whether alerts contain log lines.
+    #[serde(skip)]
+    pub samples: bool,
 }
 
 /// An alert whose row exists.
@@ -59,12 +66,17 @@ impl AlertRecord {
 
     /// Decodes a setting value.
     pub fn decode(bytes: &[u8]) -> Result<Self, EnvelopeError> {
-        RECORD.decode(bytes)
+        if RECORD.version_of(bytes) == Some(RECORD.version) {
+            return RECORD.decode(bytes);
+        }
+        let (mut record, samples): (Self, bool) = WITH_SAMPLES.decode(bytes)?;
+        record.definition.samples = samples;
+        Ok(record)
     }
 
     /// Encodes the rule as a setting value.
     pub fn encode(&self) -> Result<Vec<u8>, EnvelopeError> {
-        RECORD.encode(self)
+        if self.definition.samples { WITH_SAMPLES.encode(&(self, true)) } else { RECORD.encode(self) }
     }
 }
 
@@ -88,7 +100,7 @@ mod tests {
     #[test]
     fn a_rule_keeps_its_encoding() {
         let labels = [("k".to_owned(), "v".to_owned())].into();
-        let record = AlertRecord {
+        let mut record = AlertRecord {
             definition: AlertDefinition {
                 query: "q".to_owned(),
                 every_ns: 1,
@@ -96,6 +108,7 @@ mod tests {
                 for_ns: 3,
                 baseline_ns: Some(4),
                 labels,
+                samples: false,
             },
             owner: Some("u".to_owned()),
             active: [(9, ActiveAlert { since_ns: 5, is_firing: true })].into(),
@@ -104,6 +117,12 @@ mod tests {
         let bytes = record.encode().unwrap();
         assert_eq!(&bytes[..6], b"SLar\x01\0");
         assert_eq!(&bytes[14..], b"\x01q\x02\x04\x06\x01\x08\x01\x01k\x01v\x01\x01u\x01\x09\x0a\x01\x01e");
-        assert_eq!(AlertRecord::decode(&bytes), Ok(record));
+        assert_eq!(AlertRecord::decode(&bytes), Ok(record.clone()));
+
+        record.definition.samples = true;
+        let sampled = record.encode().unwrap();
+        assert_eq!(&sampled[..6], b"SLar\x02\0");
+        assert_eq!(sampled[14..], [&bytes[14..], &[1]].concat());
+        assert_eq!(AlertRecord::decode(&sampled), Ok(record));
     }
 }

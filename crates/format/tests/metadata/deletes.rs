@@ -9,7 +9,7 @@ use proptest::prelude::*;
 use siltstone_core::{ChunkId, CommitIndex, NamespaceId, RowAddress, VectorSetId};
 use siltstone_format::command::{
     AdvanceDeletes, Command, CommandBody, CommitDelete, CommitPurge, CommitUpdates, CommitVectors,
-    DeleteTarget, DerivedCommit, NamespacePurge, NamespaceUpdate, Rejection, Reply,
+    DeleteTarget, DerivedCommit, LostSlices, NamespacePurge, NamespaceUpdate, Rejection, Reply,
 };
 use siltstone_format::manifest::{
     DeleteRequest, DeleteState, DeletedRows, Manifest, RowChanges, StorageVersion,
@@ -88,6 +88,18 @@ fn manifest() -> Manifest {
     manifest.delete_requests.insert_mut(request.id, Arc::new(request));
     manifest.namespaces.insert_mut(namespace.id, Arc::new(namespace));
     manifest
+}
+
+#[test]
+fn a_delete_of_lost_slices_matches_version_6_bytes() {
+    let lost = LostSlices { chunk: ChunkId(5), first_offsets: vec![0, 300], body_bytes: 9 };
+    let target = DeleteTarget::Slices(vec![lost]);
+    let delete = CommitDelete { id: 7, namespace: NamespaceId(2), purge_within_ms: 4, target };
+    let sample = Command { proposed_at_ms: 1, body: CommandBody::CommitDelete(delete) };
+    let bytes = sample.encode().unwrap();
+    assert_eq!(&bytes[..6], b"SLcm\x06\0");
+    assert_eq!(bytes[14..], [2, 23, 7, 2, 8, 2, 1, 5, 2, 0, 0xac, 2, 9]);
+    assert_eq!(command(&bytes), Ok(sample));
 }
 
 #[test]

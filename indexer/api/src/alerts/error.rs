@@ -20,6 +20,8 @@ pub enum AlertError {
     TooMany { most: usize, scope: &'static str },
     #[error("the rule belongs to a deleted namespace with the same name; replace or delete it")]
     FormerOwner,
+    #[error("samples require storage version 4; upgrade all metadata members and indexers, which raises it")]
+    SamplesNeedUpgrade,
     #[error("the evaluation timed out; shorten the window or narrow the query")]
     Timeout,
     #[error("the result has more than 10,000 rows; add a condition or remove a group key")]
@@ -45,6 +47,7 @@ impl AlertError {
             Self::Exists | Self::FormerOwner => ErrorKind::Conflict,
             Self::TooMany { .. } | Self::Timeout | Self::Truncated | Self::Incomplete => ErrorKind::Exhausted,
             Self::StaleView | Self::Delivery(_) => ErrorKind::Unavailable,
+            Self::SamplesNeedUpgrade => ErrorKind::Unsupported,
             Self::Search(error) => error.kind(),
             Self::Record(_) => ErrorKind::Internal,
             Self::Metadata(error) => error.kind(),

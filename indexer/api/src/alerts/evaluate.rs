@@ -149,11 +149,13 @@ impl RuleWindow<'_> {
         let is_firing = before.values().any(|alert| alert.is_firing);
         let annotations = match response.suspects.first() {
             // The suspect is not a label, because a change in the ranking would resolve the alert.
-            Some(first) if first.score >= SUSPECT_SCORE_MIN && is_repeated || is_firing => vec![
-                ("suspect", first.deployment.clone()),
-                ("summary", suspects_summary(&response)),
-                ("description", explanation(&response)),
-            ],
+            Some(first) if first.score >= SUSPECT_SCORE_MIN && is_repeated || is_firing => {
+                let names = [("suspect", first.deployment.clone()), ("summary", suspects_summary(&response))];
+                // The explanation quotes log lines.
+                let description =
+                    self.rule.definition.samples.then(|| ("description", explanation(&response)));
+                names.into_iter().chain(description).collect()
+            }
             _ if response.suspects_incomplete => return Err(AlertError::Incomplete),
             // A total outage is not a recovery.
             _ if is_firing
@@ -169,7 +171,7 @@ impl RuleWindow<'_> {
         Ok((vec![AlertRow { labels: self.rule.labels(), annotations, query }], info))
     }
 
-    /// Adds the newest lines of some rows. An alert is sent even if that fails.
+    /// Adds the newest lines of some rows, if the rule asks for them. An alert is sent even if that fails.
     pub(super) async fn add_samples(&self, rows: &mut BTreeMap<u64, AlertRow>) {
         let add = async {
             for row in rows.values_mut().take(SAMPLED_ALERTS_MAX) {
@@ -183,7 +185,7 @@ impl RuleWindow<'_> {
                 row.annotations.extend((!lines.is_empty()).then(|| ("samples".to_owned(), lines.join("\n"))));
             }
         };
-        if self.rule.definition.baseline_ns.is_none() {
+        if self.rule.definition.samples && self.rule.definition.baseline_ns.is_none() {
             let _ = timeout(SAMPLES_TIMEOUT, Box::pin(add)).await;
         }
     }

@@ -104,8 +104,18 @@ pub(super) fn fingerprint(labels: &Labels) -> u64 {
 
 impl Rule {
     pub(super) fn new(wire: v1::AlertRule) -> Result<Self, AlertError> {
-        let v1::AlertRule { namespace, name, query, suspects, every, window, pending_for, baseline, labels } =
-            wire;
+        let v1::AlertRule {
+            namespace,
+            name,
+            query,
+            suspects,
+            every,
+            window,
+            pending_for,
+            baseline,
+            labels,
+            samples,
+        } = wire;
         require(is_namespace_name(&namespace), "it needs the name of exactly one namespace")?;
         let is_plain = name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte));
         require(
@@ -137,12 +147,14 @@ impl Rule {
             for_ns: duration_ns("for", &pending_for, 0, [0, DAY_NS])?,
             baseline_ns: suspects.then_some(baseline_ns),
             labels: labels.into_iter().collect(),
+            samples,
         };
         Ok(Self { namespace, name, definition })
     }
 
     pub(super) fn into_wire(self) -> v1::AlertRule {
-        let AlertDefinition { query, every_ns, window_ns, for_ns, baseline_ns, labels } = self.definition;
+        let AlertDefinition { query, every_ns, window_ns, for_ns, baseline_ns, labels, samples } =
+            self.definition;
         v1::AlertRule {
             namespace: self.namespace,
             name: self.name,
@@ -153,6 +165,7 @@ impl Rule {
             pending_for: write_duration(for_ns),
             baseline: baseline_ns.map(write_duration).unwrap_or_default(),
             labels: labels.into_iter().collect(),
+            samples,
         }
     }
 

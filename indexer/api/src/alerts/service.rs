@@ -10,7 +10,7 @@ use prost::Message;
 use serde_json::json;
 use siltstone_access::{AccessTarget, Authenticator};
 use siltstone_core::{CommitIndex, ErrorKind, Permission};
-use siltstone_format::manifest::{AlertRecord, Manifest, SettingRecord};
+use siltstone_format::manifest::{AlertRecord, Manifest, SettingRecord, StorageVersion};
 use siltstone_metadata_client::{MetadataClient, MetadataClientExt};
 use siltstone_proto::v1::{self, alerts_server};
 use siltstone_runtime::cluster::{Cluster, PeerMethod};
@@ -131,6 +131,9 @@ impl AlertsService {
         let Rule { namespace, name, definition } = Rule::new(rule)?;
         let (manifest, key) =
             (self.metadata.linearizable_manifest().await?, AlertRecord::key(&namespace, &name));
+        if definition.samples && manifest.storage_version() < StorageVersion::V4 {
+            return Err(AlertError::SamplesNeedUpgrade);
+        }
         let setting = manifest.settings.get(key.as_str());
         let changed_at = setting.map_or(CommitIndex(0), |setting| setting.changed_at);
         let known = setting.map(|setting| record_of(setting));
@@ -169,7 +172,10 @@ impl AlertsService {
 }
 
 fn note(rule: &v1::AlertRule) {
-    audit::note_change(&rule.namespace, || json!({"name": rule.name}));
+    audit::note_change(
+        &rule.namespace,
+        || json!({"name": rule.name, "samples": rule.samples.then_some(true)}),
+    );
     audit::note_query(|| rule.query.clone());
 }
 

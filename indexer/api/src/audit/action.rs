@@ -4,7 +4,11 @@ use super::AuditLevel;
 use crate::meter::LOKI_PUSH;
 use axum::http::Method;
 
-const GRPC_DELETES: [&str; 2] = ["/siltstone.v1.Admin/DeleteEntries", "/siltstone.v1.Admin/RemoveNamespace"];
+const GRPC_DELETES: [&str; 3] = [
+    "/siltstone.v1.Admin/DeleteDamaged",
+    "/siltstone.v1.Admin/DeleteEntries",
+    "/siltstone.v1.Admin/RemoveNamespace",
+];
 
 /// Whether a call deletes entries. Unlike [`Action::of`], it does not allocate.
 pub(super) fn is_delete(method: &Method, path: &str) -> bool {

@@ -153,8 +153,7 @@ impl Expirer {
             before_ns = part.before_ns,
             "removed expired entries"
         );
-        self.readers.packs.forget(&part.packs);
-        self.readers.segments.forget(&part.segments);
+        self.readers.forget(&part.packs, &part.segments);
         self.readers.indexes.forget(&part.indexes);
         Ok(true)
     }

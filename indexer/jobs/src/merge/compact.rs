@@ -30,13 +30,15 @@ struct ObjectUsage {
     own: (u64, usize),
 }
 
-/// Returns the merges that empty the objects with the most garbage. Each namespace may have several.
+/// Returns the merges that empty the objects with the most garbage. Each namespace may have several. An
+/// object stays if `is_usable` rejects the id of one of its parts.
 pub(super) fn plan_compaction(
     manifest: &Manifest,
     config: &MergeConfig,
     is_assigned: &dyn Fn(NamespaceId) -> bool,
+    is_usable: &dyn Fn(u64) -> bool,
 ) -> BTreeMap<NamespaceId, Vec<MergePlan>> {
-    let (objects, mut plans) = (choose_objects(manifest, config, is_assigned), BTreeMap::new());
+    let (objects, mut plans) = (choose_objects(manifest, config, is_assigned, is_usable), BTreeMap::new());
     let fan_in = config.fan_in.max(2) as u64;
     for namespace in
         manifest.namespaces.values().filter(|namespace| !objects.is_empty() && is_assigned(namespace.id))
@@ -70,6 +72,7 @@ fn choose_objects(
     manifest: &Manifest,
     config: &MergeConfig,
     is_assigned: &dyn Fn(NamespaceId) -> bool,
+    is_usable: &dyn Fn(u64) -> bool,
 ) -> FxHashSet<ObjectId> {
     let mut usage = FxHashMap::<ObjectId, ObjectUsage>::default();
     for namespace in manifest.namespaces.values() {
@@ -91,8 +94,10 @@ fn choose_objects(
         manifest.namespaces.values().flat_map(|namespace| namespace.segments.values()),
     );
     segments
-        .filter(|segment| segment.definition_version != version)
+        .filter(|segment| segment.definition_version != version || !is_usable(segment.id.0))
         .for_each(|segment| _ = usage.remove(&segment.object));
+    let packs = manifest.namespaces.values().flat_map(|namespace| namespace.packs.values());
+    packs.filter(|pack| !is_usable(pack.id.0)).for_each(|pack| _ = usage.remove(&pack.object));
     let sized = usage
         .into_iter()
         .filter_map(|(id, usage)| Some((id, manifest.objects.get(&id)?.record.len_bytes, usage)));
@@ -150,6 +155,7 @@ mod tests {
         let plans = plan_compaction(
             &manifest,
             &MergeConfig { segment_bytes_max: 300_000, ..MergeConfig::default() },
+            &|_| true,
             &|_| true,
         );
         plans

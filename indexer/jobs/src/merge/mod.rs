@@ -1,6 +1,6 @@
 //! Chooses segments and packs of similar size to merge. Query results do not change (RK-1). Segments of an
-//! older index version are rebuilt (`rebuild`) instead of merged, and objects that are partly replaced are
-//! compacted (`compact`).
+//! older index version, and damaged ones, are rebuilt (`rebuild`) instead of merged, and objects that are
+//! partly replaced are compacted (`compact`).
 //!
 //! Not handled here: writing the outputs (`rewrite`) and deleting replaced objects (`gc`).
 
@@ -11,6 +11,7 @@ mod rebuild;
 pub use plan::{MergeConfig, MergePlan};
 pub(crate) use rebuild::Rebuilder;
 
+use crate::backoff::Backoff;
 use crate::job::JobSession;
 use crate::named_index::is_covered;
 use crate::rewrite::{Rewriter, Step};
@@ -61,21 +62,26 @@ impl Merger {
         let (mut changed_at, mut is_compacting) = (Some(Instant::now()), false);
         let mut namespaces_max = BATCH_NAMESPACES_MAX;
         let mut consolidate_at = Instant::now();
+        let mut backoff = self.job.backoff();
         loop {
             manifests.mark_unchanged();
+            let planned_at = Instant::now();
             is_compacting |= changed_at.is_some_and(|at| at.elapsed() >= COMPACTION_WAIT_MAX);
             let mut is_deferred = Instant::now() < consolidate_at;
             if is_compacting && !is_deferred && self.consolidate(&problems).await {
                 consolidate_at = Instant::now() + CONSOLIDATION_INTERVAL;
                 is_deferred = true;
             }
-            match self.merge_one(self.job.assignment(), namespaces_max, is_compacting).await {
+            match self.merge_one(self.job.assignment(), namespaces_max, is_compacting, &mut backoff).await {
                 Ok(true) => continue,
                 Ok(false) => namespaces_max = BATCH_NAMESPACES_MAX,
                 Err(error) => {
                     // A corrupt input would also fail the other merges of its batch.
                     namespaces_max = 1;
                     problems.note(&format_args!("failed to merge: {error}"));
+                    if error.is_caused_by_input() {
+                        continue;
+                    }
                     tokio::time::sleep(self.job.retry_policy().failure()).await;
                 }
             }
@@ -85,6 +91,7 @@ impl Merger {
             tokio::select! {
                 changed = manifests.changed() => if changed.is_err() { return },
                 () = reassignments.next() => {}
+                () = backoff.next_retry(planned_at) => {}
                 () = tokio::time::sleep_until(consolidate_at), if is_deferred => {}
                 () = tokio::time::sleep(COMPACTION_PAUSE), if changed_at.is_some() => is_compacting = true,
             }
@@ -94,7 +101,7 @@ impl Merger {
 
     /// Merges until no plan is left.
     pub(crate) async fn merge_all(&self, assignment: &Assignment) -> Result<(), SealError> {
-        while self.merge_one(assignment, BATCH_NAMESPACES_MAX, true).await? {}
+        while self.merge_one(assignment, BATCH_NAMESPACES_MAX, true, &mut self.job.backoff()).await? {}
         Ok(())
     }
 
@@ -104,31 +111,48 @@ impl Merger {
         assignment: &Assignment,
         namespaces_max: usize,
         may_compact: bool,
+        backoff: &mut Backoff<u64>,
     ) -> Result<bool, SealError> {
         let _turn = self.rewriter.turn().await;
         let manifest = &self.job.metadata().manifest();
+        let damaged = self.rewriter.readers.damaged().parts();
+        let is_usable = |id| !damaged.contains(id) && !backoff.is_waiting(&id);
         let plan = |namespace: &NamespaceManifest| {
-            MergePlan::of(namespace, &self.config, &|segment| is_current(manifest, namespace, segment))
+            let is_mergeable =
+                |segment: &SegmentRecord| is_usable(segment.id.0) && is_current(manifest, namespace, segment);
+            MergePlan::of(namespace, &self.config, &is_mergeable, &is_usable)
         };
         let planned = assignment.of(manifest).map(|namespace| (namespace.id, plan(namespace)));
         let planned = planned.filter(|(_, plan)| !plan.is_empty()).take(namespaces_max);
         let mut plans = plan::first_batch(planned, self.config.pack_bytes_max);
         if plans.is_empty() && may_compact {
-            plans =
-                compact::plan_compaction(manifest, &self.config, &|namespace| assignment.contains(namespace));
+            plans = compact::plan_compaction(
+                manifest,
+                &self.config,
+                &|namespace| assignment.contains(namespace),
+                &is_usable,
+            );
         }
         if plans.is_empty() {
             return Ok(false);
         }
-        self.execute(manifest, plans).await.map(|()| true)
+        // The namespaces of a failed batch are retried one by one instead.
+        let is_divisible = namespaces_max > 1 && plans.len() > 1;
+        let inputs = Vec::from_iter(plans.values().flatten().flat_map(MergePlan::ids));
+        let outcome = self.execute(manifest, plans).await;
+        if !is_divisible && outcome.as_ref().is_err_and(SealError::is_caused_by_input) {
+            backoff.note(inputs);
+        }
+        outcome.map(|()| true)
     }
 
     /// Merges the small segments of each namespace, and returns whether there were enough of them.
     async fn consolidate(&self, problems: &BackgroundErrors) -> bool {
         let plan = |manifest: &Manifest, id: NamespaceId| {
             let namespace = manifest.namespace(id).filter(|_| self.job.assignment().contains(id))?;
+            let damaged = self.rewriter.readers.damaged().parts();
             let plan = MergePlan::consolidation(namespace, &self.config, &|segment| {
-                is_current(manifest, namespace, segment)
+                !damaged.contains(segment.id.0) && is_current(manifest, namespace, segment)
             });
             (!plan.is_empty()).then_some((id, plan))
         };

@@ -61,16 +61,20 @@ pub struct MergePlan {
 
 impl MergePlan {
     /// Plans a merge of the namespace's smallest full tier. Only segments that `is_current` accepts are
-    /// merged.
+    /// merged, and only packs that `is_usable` accepts.
     #[must_use]
     pub fn of(
         namespace: &NamespaceManifest,
         config: &MergeConfig,
         is_current: &dyn Fn(&SegmentRecord) -> bool,
+        is_usable: &dyn Fn(u64) -> bool,
     ) -> Self {
         let segments = full_tier(mergeable(namespace, config, is_current), |segment| segment.rows, config);
         let packs = full_tier(
-            namespace.packs.values().filter(|pack| u64::from(pack.range.len) < config.pack_bytes_max),
+            namespace
+                .packs
+                .values()
+                .filter(|pack| u64::from(pack.range.len) < config.pack_bytes_max && is_usable(pack.id.0)),
             |pack| u64::from(pack.range.len),
             config,
         );
@@ -100,6 +104,11 @@ impl MergePlan {
             .chain(self.segments.iter().map(|segment| segment.range.len))
             .map(u64::from)
             .sum()
+    }
+
+    /// Returns the ids of the inputs.
+    pub(super) fn ids(&self) -> impl Iterator<Item = u64> {
+        self.packs.iter().map(|pack| pack.id.0).chain(self.segments.iter().map(|segment| segment.id.0))
     }
 
     /// Whether there is nothing to merge.

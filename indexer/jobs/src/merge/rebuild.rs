@@ -1,19 +1,19 @@
-//! Rebuilds segments of an older index version from packs, after rewriting those packs if they have no field
-//! columns.
+//! Rebuilds damaged segments and those of an older index version from packs, after rewriting those packs if
+//! they have no field columns. Also removes damaged pattern vectors, which the embedding job computes again.
 //!
 //! The job runs alongside sealing and merging and sleeps as long as it works, so it uses at most half a core.
 //! Not handled here: merging, which skips outdated segments.
 
+use crate::backoff::Backoff;
 use crate::job::JobSession;
 use crate::rewrite::{Rewriter, Step, chunks_of};
 use crate::seal::SealError;
-use parking_lot::Mutex;
 use rustc_hash::FxHashSet;
 use siltstone_core::{SegmentId, SharedSort};
 use siltstone_format::manifest::{Manifest, NamespaceManifest, SegmentRecord, StorageVersion};
 use siltstone_runtime::assignment::Assignment;
 use siltstone_runtime::problems::BackgroundErrors;
-use siltstone_runtime::read::{PackCache, PackedChunk};
+use siltstone_runtime::read::{DamagedParts, PackCache, PackedChunk};
 use siltstone_runtime::sealing::definition_version;
 use siltstone_runtime::usage;
 use std::cmp::Reverse;
@@ -30,19 +30,20 @@ pub(super) struct RebuildPlan<'m> {
 impl<'m> RebuildPlan<'m> {
     /// Picks the newest segment of the oldest version, because most queries are for recent data. Adds others
     /// of the same namespace and version, up to `chunks_max` chunks in total. Returns `None` if every segment
-    /// is current or excluded.
+    /// is current or waits for a retry. A segment that has failed is retried alone.
     pub(super) fn of(
         manifest: &'m Manifest,
         assignment: &Assignment,
         chunks_max: usize,
-        is_left_out: &dyn Fn(SegmentId) -> bool,
+        backoff: &Backoff<SegmentId>,
     ) -> Option<Self> {
         let old = manifest
             .namespaces
             .values()
             .flat_map(|namespace| old_segments(manifest, namespace).map(move |segment| (namespace, segment)));
-        let old =
-            old.filter(|(namespace, segment)| assignment.contains(namespace.id) && !is_left_out(segment.id));
+        let old = old.filter(|(namespace, segment)| {
+            assignment.contains(namespace.id) && !backoff.is_waiting(&segment.id)
+        });
         let (namespace, first) =
             old.min_by_key(|(_, segment)| (segment.definition_version, Reverse(segment.id)))?;
         let mut plan = Self { namespace, segments: vec![first.clone()] };
@@ -52,7 +53,7 @@ impl<'m> RebuildPlan<'m> {
         };
         let mut others: Vec<_> = old_segments(manifest, namespace)
             .filter(is_like)
-            .filter(|segment| !is_left_out(segment.id))
+            .filter(|segment| !backoff.has_failed(&segment.id) && !backoff.has_failed(&first.id))
             .collect();
         others.shared_sort_by_key(|segment| Reverse(segment.id));
         for segment in others {
@@ -64,6 +65,21 @@ impl<'m> RebuildPlan<'m> {
         }
         Some(plan)
     }
+
+    /// Picks a damaged segment.
+    fn of_damaged(
+        manifest: &'m Manifest,
+        assignment: &Assignment,
+        damaged: &DamagedParts,
+        backoff: &Backoff<SegmentId>,
+    ) -> Option<Self> {
+        let is_ready = |id: SegmentId| damaged.contains(id.0) && !backoff.is_waiting(&id);
+        damaged.namespaces().iter().filter(|id| assignment.contains(**id)).find_map(|id| {
+            let namespace = manifest.namespace(*id)?;
+            let segment = namespace.segments.values().find(|segment| is_ready(segment.id))?;
+            Some(Self { namespace, segments: vec![segment.clone()] })
+        })
+    }
 }
 
 fn old_segments<'a>(
@@ -74,70 +90,93 @@ fn old_segments<'a>(
     namespace.segments.values().filter(move |segment| segment.definition_version < current)
 }
 
-/// The background job that rebuilds outdated segments.
+/// The background job that rebuilds damaged and outdated segments.
 pub(crate) struct Rebuilder {
+    /// Whether outdated segments are rebuilt. Damaged ones always are.
     is_enabled: bool,
     job: Arc<JobSession>,
     rewriter: Arc<Rewriter>,
     packs: Arc<PackCache>,
-    /// Unreadable segments, which are skipped so that they do not block others. They are retried after a
-    /// restart.
-    given_up: Mutex<FxHashSet<SegmentId>>,
 }
 
 impl Rebuilder {
     pub(crate) fn new(is_enabled: bool, rewriter: Arc<Rewriter>, packs: Arc<PackCache>) -> Self {
-        Self { is_enabled, job: rewriter.job.clone(), rewriter, packs, given_up: Mutex::default() }
+        Self { is_enabled, job: rewriter.job.clone(), rewriter, packs }
     }
 
     /// Rebuilds outdated segments, including any that appear later, until the metadata client shuts down.
     pub(crate) async fn run(self: Arc<Self>, problems: BackgroundErrors) {
         let (mut manifests, mut reassignments) =
             (self.job.metadata().watch(), self.job.assignment().changes());
+        let mut damage = self.rewriter.readers.damaged().watch();
+        let mut backoff = self.job.backoff();
         loop {
             manifests.mark_unchanged();
+            damage.mark_unchanged();
             let begun = Instant::now();
-            match self.rebuild_one(self.job.assignment()).await {
+            match self.rebuild_one(self.job.assignment(), &mut backoff).await {
                 Ok(true) => {
                     tokio::time::sleep(begun.elapsed()).await;
                     continue;
                 }
                 Ok(false) => {}
                 Err(error) => {
-                    problems.note(&format_args!("failed to rebuild outdated segments: {error}"));
-                    tokio::time::sleep(self.job.retry_policy().failure()).await;
+                    problems.note(&format_args!("failed to rebuild segments: {error}"));
+                    let pause = if error.is_caused_by_input() {
+                        begun.elapsed()
+                    } else {
+                        self.job.retry_policy().failure()
+                    };
+                    tokio::time::sleep(pause).await;
+                    if manifests.has_changed().is_ok() {
+                        continue;
+                    }
                 }
             }
             tokio::select! {
                 changed = manifests.changed() => if changed.is_err() { return },
                 () = reassignments.next() => {}
+                _ = damage.changed() => {}
+                () = backoff.next_retry(begun) => {}
             }
         }
     }
 
     /// Rebuilds until every segment has the current version.
     pub(crate) async fn rebuild_all(&self, assignment: &Assignment) -> Result<(), SealError> {
-        while self.rebuild_one(assignment).await? {}
+        while self.rebuild_one(assignment, &mut self.job.backoff()).await? {}
         Ok(())
     }
 
     /// Executes one plan and returns whether there was one.
-    async fn rebuild_one(&self, assignment: &Assignment) -> Result<bool, SealError> {
+    async fn rebuild_one(
+        &self,
+        assignment: &Assignment,
+        backoff: &mut Backoff<SegmentId>,
+    ) -> Result<bool, SealError> {
         let _turn = self.rewriter.turn().await;
         let manifest = &self.job.metadata().manifest();
-        if !self.is_enabled {
-            return Ok(false);
+        let damaged = self.rewriter.readers.damaged().parts();
+        for &id in damaged.namespaces() {
+            let Some(namespace) = manifest.namespace(id).filter(|_| assignment.contains(id)) else {
+                continue;
+            };
+            let sets =
+                Vec::from_iter(namespace.vectors.keys().copied().filter(|set| damaged.contains(set.0)));
+            // Version 1 has no command that removes a set.
+            if !sets.is_empty() && manifest.storage_version() >= StorageVersion::V2 {
+                self.rewriter.remove_vector_sets(manifest, id, sets).await?;
+                return Ok(true);
+            }
         }
-        let Some(plan) =
-            RebuildPlan::of(manifest, assignment, self.rewriter.config.chunks_max(), &|segment| {
-                self.given_up.lock().contains(&segment)
-            })
-        else {
-            return Ok(false);
-        };
+        let mut plan = RebuildPlan::of_damaged(manifest, assignment, &damaged, backoff);
+        if plan.is_none() && self.is_enabled {
+            plan = RebuildPlan::of(manifest, assignment, self.rewriter.config.chunks_max(), backoff);
+        }
+        let Some(plan) = plan else { return Ok(false) };
         let outcome = usage::charge(&plan.namespace.name, self.rebuild(manifest, &plan)).await;
         if outcome.as_ref().is_err_and(|error| !error.kind().is_retryable()) {
-            self.given_up.lock().extend(plan.segments.iter().map(|segment| segment.id));
+            backoff.note(plan.segments.iter().map(|segment| segment.id));
         }
         outcome.map(|()| true)
     }
@@ -164,7 +203,8 @@ impl Rebuilder {
             }
         }
         let step = Step::Rebuild { inputs: segments.clone(), split_ns: None };
-        if self.rewriter.rewrite(manifest, vec![(namespace.id, step)]).await? {
+        let is_outdated = segments[0].definition_version < definition_version(manifest.storage_version());
+        if self.rewriter.rewrite(manifest, vec![(namespace.id, step)]).await? && is_outdated {
             let left = old_segments(manifest, namespace).count() - segments.len();
             tracing::info!(
                 namespace = &*namespace.name,
@@ -182,6 +222,7 @@ mod tests {
     use super::*;
     use siltstone_core::{ChunkId, NamespaceId, ObjectId};
     use siltstone_format::manifest::{ByteRange, CheckedRange, ChunkList};
+    use std::time::Duration;
 
     /// A manifest with one namespace, whose segments have these versions and chunk counts, in id order.
     fn manifest(segments: &[(u32, u64)]) -> Manifest {
@@ -204,11 +245,25 @@ mod tests {
         manifest
     }
 
-    fn planned(segments: &[(u32, u64)], chunks_max: usize, left_out: &[u64]) -> Vec<u64> {
+    fn planned(segments: &[(u32, u64)], chunks_max: usize, waiting: &[u64]) -> Vec<u64> {
+        let mut backoff = Backoff::new(Duration::from_secs(3_600));
+        backoff.note(waiting.iter().copied().map(SegmentId));
+        planned_with(segments, chunks_max, &backoff)
+    }
+
+    fn planned_with(segments: &[(u32, u64)], chunks_max: usize, backoff: &Backoff<SegmentId>) -> Vec<u64> {
         let manifest = manifest(segments);
         let all = Assignment::Listed(manifest.namespaces.keys().copied().collect());
-        let plan = RebuildPlan::of(&manifest, &all, chunks_max, &|segment| left_out.contains(&segment.0));
+        let plan = RebuildPlan::of(&manifest, &all, chunks_max, backoff);
         plan.map_or_else(Vec::new, |plan| plan.segments.iter().map(|segment| segment.id.0).collect())
+    }
+
+    #[test]
+    fn the_segments_of_a_failed_rebuild_are_retried_singly() {
+        let mut backoff = Backoff::new(Duration::ZERO);
+        backoff.note([0, 1].map(SegmentId));
+        assert_eq!(planned_with(&[(1, 2); 2], 100, &backoff), [1]);
+        assert_eq!(planned_with(&[(1, 2); 4], 100, &backoff), [3, 2]);
     }
 
     #[test]

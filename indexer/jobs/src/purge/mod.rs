@@ -10,10 +10,12 @@ mod config;
 mod patterns;
 mod relocate;
 mod rows;
+mod unsealed;
 
 pub use config::PurgeConfig;
 
 use crate::BuildConfig;
+use crate::backoff::Backoff;
 use crate::commit::{CommitError, Committer};
 use crate::gc::{GarbageCollector, GcError};
 use crate::job::JobSession;
@@ -21,9 +23,9 @@ use crate::rewrite::Rewriter;
 use crate::seal::SealError;
 use crate::vector_index::VectorIndexer;
 use rustc_hash::FxHashSet;
-use siltstone_core::{Clock, ErrorKind, NamespaceId};
+use siltstone_core::{Clock, CommitIndex, ErrorKind, NamespaceId};
 use siltstone_format::command::{AdvanceDeletes, CommandBody};
-use siltstone_format::manifest::{DeleteRequest, DeleteState, Manifest};
+use siltstone_format::manifest::{DeleteRequest, DeleteState};
 use siltstone_format::vectors::PatternVectorsError;
 use siltstone_metadata_client::{ClientError, MetadataClientExt};
 use siltstone_runtime::Runtime;
@@ -75,6 +77,23 @@ impl PurgeError {
             Self::Collect(error) => error.kind(),
         }
     }
+
+    fn is_caused_by_input(&self) -> bool {
+        match self {
+            Self::Rewrite(error) => error.is_caused_by_input(),
+            Self::Read(error) => !error.kind().is_retryable(),
+            _ => false,
+        }
+    }
+}
+
+/// What one round leaves for the next.
+struct PurgeState {
+    owners: relocate::KnownOwners,
+    /// The last change of the newest request for which each namespace was rewritten.
+    rewritten: BTreeMap<NamespaceId, CommitIndex>,
+    /// The namespaces whose rewrite failed, with the same position, or `None` without a request.
+    backoff: Backoff<(NamespaceId, Option<CommitIndex>)>,
 }
 
 /// The background job that purges deleted rows.
@@ -88,8 +107,8 @@ pub(crate) struct Purger {
     rewriter: Arc<Rewriter>,
     vector_indexer: Arc<VectorIndexer>,
     collector: Arc<GarbageCollector>,
-    /// Serializes rounds, and caches the owners of replaced parts.
-    round: Mutex<relocate::KnownOwners>,
+    /// Serializes rounds.
+    round: Mutex<PurgeState>,
     /// The namespaces that may have vectors of unmasked patterns.
     unmasked: Mutex<FxHashSet<NamespaceId>>,
 }
@@ -107,7 +126,12 @@ impl Purger {
         let (store, readers, clock) = (runtime.store.clone(), runtime.readers.clone(), runtime.clock.clone());
         let (committer, default_deadline_ms) =
             (Committer::new(job.clone(), store), config::default_deadline_ms(&config.gc));
-        let (config, round) = (config.purge, Mutex::default());
+        let config = config.purge;
+        let round = Mutex::new(PurgeState {
+            owners: BTreeMap::new(),
+            rewritten: BTreeMap::new(),
+            backoff: job.backoff(),
+        });
         let unmasked = Mutex::new(patterns::unmasked_namespaces(&job.metadata().manifest()));
         Self {
             config,
@@ -169,10 +193,10 @@ impl Purger {
         Ok(())
     }
 
-    /// Advances requests as far as [`DeleteState::Collecting`]. A failed rewrite does not block other
-    /// namespaces, but a failed seal does.
+    /// Advances requests as far as [`DeleteState::Collecting`]. A failure blocks only the namespaces whose
+    /// deleted rows may be in the affected objects.
     async fn rewrite_requested(&self, assignment: &Assignment, is_forced: bool) -> Result<(), PurgeError> {
-        let mut known_owners = self.round.lock().await;
+        let mut round = self.round.lock().await;
         let mut waiting = self.requests(assignment, |state| state == DeleteState::Waiting);
         let due: BTreeSet<_> = waiting
             .iter()
@@ -183,44 +207,71 @@ impl Purger {
         self.advance(&waiting, DeleteState::Rewriting).await?;
 
         let mut by_namespace = BTreeMap::<NamespaceId, Vec<_>>::new();
-        let rewriting = self.requests(assignment, |state| state == DeleteState::Rewriting);
-        // Batches are shared between namespaces, and the manifest does not record which of them held rows
-        // that are sealed by now.
-        let unsealed_since_ms =
-            (!rewriting.is_empty()).then(|| oldest_unsealed_ms(&self.job.metadata().manifest())).flatten();
-        for request in rewriting
-            .into_iter()
-            .filter(|request| unsealed_since_ms.is_none_or(|since_ms| since_ms > request.state_since_ms))
-        {
+        for request in self.requests(assignment, |state| state == DeleteState::Rewriting) {
             by_namespace.entry(request.namespace).or_default().push(request);
         }
+        round.rewritten.retain(|namespace, _| by_namespace.contains_key(namespace));
         let mut outcome = Ok(());
         for (namespace, requests) in by_namespace {
-            let step = async {
-                self.rewrite_namespace(namespace).await?;
-                self.remove_unused_patterns(namespace).await?;
-                self.advance(&requests, DeleteState::Compacting).await
-            };
-            outcome = outcome.and(step.await);
+            outcome = outcome.and(self.rewrite_for(namespace, requests, &mut round, is_forced).await);
         }
 
-        let compacting = self.requests(assignment, |state| state == DeleteState::Compacting);
+        let mut compacting = self.requests(assignment, |state| state == DeleteState::Compacting);
         if !compacting.is_empty() {
-            let namespaces = compacting.iter().map(|request| request.namespace).collect();
-            self.retire_partly_replaced(&namespaces, &mut known_owners).await?;
+            let mut namespaces = compacting.iter().map(|request| request.namespace).collect();
+            outcome = outcome.and(self.retire_partly_replaced(&mut namespaces, &mut round.owners).await);
+            compacting.retain(|request| namespaces.contains(&request.namespace));
             self.advance(&compacting, DeleteState::Collecting).await?;
         }
         outcome
     }
 
+    /// Rewrites a namespace once its own chunks are sealed. Its requests advance once the batches that it
+    /// shared with other namespaces are retired too.
+    async fn rewrite_for(
+        &self,
+        namespace: NamespaceId,
+        mut requests: Vec<Arc<DeleteRequest>>,
+        round: &mut PurgeState,
+        is_forced: bool,
+    ) -> Result<(), PurgeError> {
+        let is_before = |request: &DeleteRequest, since_ms: Option<i64>| {
+            since_ms.is_none_or(|since_ms| request.state_since_ms < since_ms)
+        };
+        let own_since_ms = unsealed::oldest_own_ms(&self.job.metadata().manifest(), namespace);
+        requests.retain(|request| is_before(request, own_since_ms));
+        let Some(newest) = requests.iter().map(|request| request.changed_at).max() else { return Ok(()) };
+        if round.rewritten.get(&namespace).is_none_or(|rewritten| *rewritten < newest) {
+            let attempt = (namespace, Some(newest));
+            if !is_forced && round.backoff.is_waiting(&attempt) {
+                return Ok(());
+            }
+            let rewrite = async {
+                self.rewrite_namespace(namespace).await?;
+                self.remove_unused_patterns(namespace).await
+            };
+            let outcome = rewrite.await;
+            round
+                .backoff
+                .note(outcome.as_ref().is_err_and(PurgeError::is_caused_by_input).then_some(attempt));
+            outcome?;
+            round.rewritten.insert(namespace, newest);
+        }
+        let shared_since_ms = unsealed::oldest_sharing_ms(&self.job.metadata().manifest());
+        requests.retain(|request| is_before(request, shared_since_ms));
+        self.advance(&requests, DeleteState::Compacting).await
+    }
+
     /// A request waits for half of the time that its deadline exceeds the default, so that later requests can
-    /// share its rewrite.
+    /// share its rewrite. In a damaged namespace it does not wait, because queries may fail until then.
     fn is_due(&self, request: &DeleteRequest) -> bool {
         let spare_ms = request
             .deadline_ms
             .saturating_sub(request.requested_at_ms)
             .saturating_sub(self.default_deadline_ms);
-        spare_ms <= 0 || self.clock.now_ms() >= request.requested_at_ms.saturating_add(spare_ms / 2)
+        spare_ms <= 0
+            || self.readers.damaged().parts().namespaces().contains(&request.namespace)
+            || self.clock.now_ms() >= request.requested_at_ms.saturating_add(spare_ms / 2)
     }
 
     /// Completes the requests whose retired batches and objects have been deleted, except for those that
@@ -266,14 +317,4 @@ impl Purger {
         }
         Ok(())
     }
-}
-
-/// The state time at which the oldest unsealed chunk was opened. Every batch that was committed earlier is
-/// retired.
-fn oldest_unsealed_ms(manifest: &Manifest) -> Option<i64> {
-    manifest
-        .unsealed_namespaces()
-        .flat_map(|namespace| namespace.chunks.values())
-        .map(|chunk| chunk.opened_at_ms)
-        .min()
 }

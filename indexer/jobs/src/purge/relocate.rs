@@ -64,14 +64,14 @@ fn partly_replaced(manifest: &Manifest) -> BTreeMap<ObjectId, LiveParts<'_>> {
 
 impl Purger {
     /// Retires the objects that have replaced parts of some namespaces now. Later ones hold only parts that
-    /// exist now.
+    /// exist now. If that fails for an object, the namespaces that it may hold are removed from the set.
     pub(super) async fn retire_partly_replaced(
         &self,
-        namespaces: &BTreeSet<NamespaceId>,
+        namespaces: &mut BTreeSet<NamespaceId>,
         known: &mut KnownOwners,
     ) -> Result<(), PurgeError> {
         let mut earlier = std::mem::take(known);
-        let mut wanted = BTreeSet::new();
+        let mut wanted = BTreeMap::new();
         let manifest = self.job.metadata().manifest();
         for (id, parts) in partly_replaced(&manifest) {
             let key = (id, parts.offsets);
@@ -80,24 +80,27 @@ impl Purger {
                 owners => owners,
             };
             if owners.as_ref().is_none_or(|owners| !owners.is_disjoint(namespaces)) {
-                wanted.insert(id);
+                wanted.insert(id, owners.clone().unwrap_or_else(|| namespaces.clone()));
             }
             known.extend(owners.map(|owners| (key, owners)));
         }
         drop(manifest);
+        let mut outcome = Ok(());
         loop {
             let manifest = &self.job.metadata().manifest();
             let mut objects = partly_replaced(manifest);
-            objects.retain(|id, _| wanted.contains(id));
+            objects.retain(|id, _| wanted.contains_key(id));
             if objects.is_empty() {
-                return Ok(());
+                return outcome;
             }
             // One unreadable object must not keep the deleted rows of the others in the store.
-            let mut outcome = Ok(());
-            for parts in objects.into_values() {
-                outcome = outcome.and(self.relocate(manifest, parts).await);
+            for (id, parts) in objects {
+                if let Err(error) = self.relocate(manifest, parts).await {
+                    let owners = wanted.remove(&id).unwrap_or_default();
+                    namespaces.retain(|namespace| !owners.contains(namespace));
+                    outcome = outcome.and(Err(error));
+                }
             }
-            outcome?;
         }
     }
 

@@ -2,9 +2,12 @@
 
 use super::{PurgeConfig, PurgeError, Purger};
 use crate::rewrite::Step;
+use crate::seal::SealError;
 use siltstone_core::{ChunkId, NamespaceId, PackId, SharedSort};
 use siltstone_format::command::DELETE_CHUNKS_MAX;
-use siltstone_format::manifest::{ChunkList, DeletedRows, NamespaceManifest, PackRecord, SegmentRecord};
+use siltstone_format::manifest::{
+    ChunkList, DeletedRows, Manifest, NamespaceManifest, PackRecord, SegmentRecord,
+};
 use siltstone_runtime::assignment::Assignment;
 use siltstone_runtime::usage;
 use std::collections::{BTreeMap, BTreeSet};
@@ -15,8 +18,8 @@ const PACK_BYTES_MAX: u64 = 64 << 20;
 
 /// The inputs of one commit.
 struct PurgePlan {
-    /// The segment that covers the purged chunks, if there is one.
-    segment: Option<Arc<SegmentRecord>>,
+    /// The segments that cover the purged chunks.
+    segments: Vec<Arc<SegmentRecord>>,
     packs: BTreeMap<PackId, Arc<PackRecord>>,
     rows: DeletedRows,
 }
@@ -49,7 +52,33 @@ impl PurgePlan {
             }
             chunks.extend(packs.contains_key(&pack.id).then_some(chunk));
         }
-        Self { segment, packs, rows: deleted.within(chunks) }
+        Self { segments: Vec::from_iter(segment), packs, rows: deleted.within(chunks) }
+    }
+
+    /// Plans the purge of a sealed chunk without reading any chunk whose rows are all deleted, as those of a
+    /// damaged one may be. Every such chunk in a rewritten pack or segment is dropped too, which in turn
+    /// requires its own pack and segment to be rewritten.
+    fn without_reading_emptied(namespace: &NamespaceManifest, first: ChunkId) -> Self {
+        let emptied = namespace.sealed_chunks().filter(|(_, chunk)| {
+            namespace.deleted.of_chunk(chunk.chunk).is_some_and(|rows| rows.count() >= chunk.rows.into())
+        });
+        let emptied: BTreeSet<ChunkId> = emptied.map(|(_, chunk)| chunk.chunk).collect();
+        let mut purged = BTreeSet::from([first]);
+        loop {
+            let mut packs = Vec::from_iter(namespace.packs.values().cloned());
+            packs.retain(|pack| pack.chunks.iter().any(|chunk| purged.contains(&chunk.chunk)));
+            let mut segments = Vec::from_iter(namespace.segments.values().cloned());
+            segments.retain(|segment| segment.chunks.iter().any(|chunk| purged.contains(&chunk)));
+            let packed = packs.iter().flat_map(|pack| pack.chunks.iter().map(|chunk| chunk.chunk));
+            let rewritten = packed.chain(segments.iter().flat_map(|segment| segment.chunks.iter()));
+            let more = rewritten.filter(|chunk| emptied.contains(chunk) && !purged.contains(chunk));
+            let more = Vec::from_iter(more.take(DELETE_CHUNKS_MAX - purged.len()));
+            if more.is_empty() {
+                let packs = packs.into_iter().map(|pack| (pack.id, pack)).collect();
+                return Self { segments, packs, rows: namespace.deleted.within(purged) };
+            }
+            purged.extend(more);
+        }
     }
 }
 
@@ -80,7 +109,7 @@ fn worthwhile_chunk(namespace: &NamespaceManifest, config: &PurgeConfig) -> Opti
 
 impl Purger {
     /// Purges all sealed rows of a namespace that are deleted now. It ends even if updates keep deleting
-    /// more.
+    /// more. A segment that cannot be purged is an error only after the others are done.
     pub(super) async fn rewrite_namespace(&self, id: NamespaceId) -> Result<(), PurgeError> {
         let Some(namespace) = self.job.metadata().manifest().namespace(id).cloned() else { return Ok(()) };
         let mut wanted: BTreeSet<_> = namespace
@@ -91,22 +120,32 @@ impl Purger {
             .collect();
         let _pause =
             if namespace.vector_fields.is_empty() { None } else { Some(self.vector_indexer.pause().await) };
+        let mut outcome = Ok(());
         while let Some(first) = wanted.first().copied() {
-            match usage::charge(&namespace.name, self.rewrite(id, first)).await? {
-                Some(purged) => wanted.retain(|chunk| *chunk != first && purged.of_chunk(*chunk).is_none()),
-                None => tokio::time::sleep(self.job.retry_policy().retry()).await,
+            let mut planned = DeletedRows::default();
+            match usage::charge(&namespace.name, self.rewrite(id, first, &mut planned)).await {
+                Ok(true) => {}
+                Ok(false) => {
+                    tokio::time::sleep(self.job.retry_policy().retry()).await;
+                    continue;
+                }
+                Err(error) if error.is_caused_by_input() => outcome = Err(error),
+                Err(error) => return Err(error.into()),
             }
+            wanted.retain(|chunk| *chunk != first && planned.of_chunk(*chunk).is_none());
         }
-        Ok(())
+        Ok(outcome?)
     }
 
     /// Purges one segment that consists largely of deleted rows, and returns whether there was one.
     pub(super) async fn rewrite_unrequested(&self, assignment: &Assignment) -> Result<bool, PurgeError> {
-        let _round = self.round.lock().await;
+        let mut round = self.round.lock().await;
         let namespaces = self.job.metadata().manifest().namespaces;
-        let mut candidates = namespaces
-            .values()
-            .filter(|namespace| !namespace.deleted.is_empty() && assignment.contains(namespace.id));
+        let mut candidates = namespaces.values().filter(|namespace| {
+            !namespace.deleted.is_empty()
+                && assignment.contains(namespace.id)
+                && !round.backoff.is_waiting(&(namespace.id, None))
+        });
         let Some((namespace, first)) =
             candidates.find_map(|namespace| Some((namespace, worthwhile_chunk(namespace, &self.config)?)))
         else {
@@ -114,24 +153,56 @@ impl Purger {
         };
         let _pause =
             if namespace.vector_fields.is_empty() { None } else { Some(self.vector_indexer.pause().await) };
-        usage::charge(&namespace.name, self.rewrite(namespace.id, first)).await.map(|_| true)
+        let mut planned = DeletedRows::default();
+        let outcome = usage::charge(&namespace.name, self.rewrite(namespace.id, first, &mut planned)).await;
+        if outcome.as_ref().is_err_and(SealError::is_caused_by_input) {
+            round.backoff.note([(namespace.id, None)]);
+        }
+        Ok(outcome.map(|_| true)?)
     }
 
-    /// Purges a sealed chunk and others of its segment. Returns the purged rows, or `None` after a
-    /// conflicting commit.
-    async fn rewrite(&self, id: NamespaceId, first: ChunkId) -> Result<Option<DeletedRows>, PurgeError> {
+    /// Purges a sealed chunk and others of its segment, and sets `planned` to the rows of the attempt.
+    /// Returns false after a conflicting commit.
+    async fn rewrite(
+        &self,
+        id: NamespaceId,
+        first: ChunkId,
+        planned: &mut DeletedRows,
+    ) -> Result<bool, SealError> {
         let _turn = self.rewriter.turn().await;
         let manifest = &self.job.metadata().manifest();
         let Some(namespace) =
             manifest.namespace(id).filter(|namespace| namespace.deleted.of_chunk(first).is_some())
         else {
-            return Ok(Some(DeletedRows::default()));
+            return Ok(true);
         };
         let pack_bytes_max = PACK_BYTES_MAX.min(self.rewriter.config.input_bytes_max());
-        let PurgePlan { segment, packs, rows } = PurgePlan::of(namespace, first, pack_bytes_max);
-        let packs = packs.into_values().map(|pack| Step::Packs { inputs: vec![pack], split_ns: None });
-        let segment = segment.map(|segment| Step::Rebuild { inputs: vec![segment], split_ns: None });
-        let steps = packs.chain(segment).map(|step| (id, step)).collect();
-        Ok(self.rewriter.rewrite_without(manifest, steps, &rows).await?.then_some(rows))
+        let mut plan = PurgePlan::of(namespace, first, pack_bytes_max);
+        let mut outcome = self.execute(manifest, id, &plan).await;
+        if matches!(&outcome, Err(SealError::View(error)) if error.is_damage()) {
+            let wider = PurgePlan::without_reading_emptied(namespace, first);
+            outcome = self.execute(manifest, id, &wider).await;
+            if outcome.is_ok() {
+                plan = wider;
+            }
+        }
+        *planned = plan.rows;
+        outcome
+    }
+
+    async fn execute(
+        &self,
+        manifest: &Manifest,
+        id: NamespaceId,
+        plan: &PurgePlan,
+    ) -> Result<bool, SealError> {
+        let mut steps = Vec::new();
+        for pack in plan.packs.values() {
+            steps.push((id, Step::Packs { inputs: vec![pack.clone()], split_ns: None }));
+        }
+        for segment in &plan.segments {
+            steps.push((id, Step::Rebuild { inputs: vec![segment.clone()], split_ns: None }));
+        }
+        self.rewriter.rewrite_without(manifest, steps, &plan.rows).await
     }
 }

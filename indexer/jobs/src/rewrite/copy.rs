@@ -1,12 +1,13 @@
 //! Copies parts of a stored object to a new one. A part's contents do not depend on its position.
 
-use crate::commit::{CommitError, NewObject};
+use super::Rewriter;
+use crate::commit::NewObject;
 use bytes::Bytes;
 use siltstone_core::{ObjectId, PackId, SegmentId};
 use siltstone_format::container::SectionKind;
 use siltstone_format::manifest::{ByteRange, CheckedRange, Manifest, PackRecord, SegmentRecord};
 use siltstone_runtime::keys;
-use siltstone_store::ObjectStore;
+use siltstone_runtime::read::ReadError;
 use std::ops::Range;
 
 /// A span of a stored object. One request reads all the parts that are copied from it.
@@ -25,15 +26,19 @@ impl SourceObject {
     /// Replaces the span.
     pub(super) async fn read(
         &mut self,
-        store: &dyn ObjectStore,
+        rewriter: &Rewriter,
         manifest: &Manifest,
         id: ObjectId,
         span: Range<u64>,
-    ) -> Result<(), CommitError> {
+    ) -> Result<(), ReadError> {
         *self = Self::default();
         let epoch = manifest.objects.get(&id).map(|object| object.record.epoch).unwrap_or_default();
-        let (offset, bytes) =
-            (span.start, store.get_range(&keys::of_object(manifest, epoch, id), span).await?);
+        let key = keys::of_object(manifest, epoch, id);
+        let offset = span.start;
+        let bytes = rewriter.store.get_range(&key, span).await.map_err(|source| {
+            rewriter.readers.damaged().note_failed_read(&key, &source);
+            ReadError::Store { what: format!("object {id}"), source }
+        })?;
         *self = Self { id: Some(id), offset, bytes };
         Ok(())
     }

@@ -19,12 +19,13 @@ use crate::named_index::{CoverageWriter, NewCoverage, merge_coverage};
 use crate::seal::SealError;
 use copy::SourceObject;
 use plan::{Output, RewritePlan};
+use siltstone_core::bitmap::Block;
 use siltstone_core::{ChunkId, NamespaceId};
 use siltstone_format::command::{CoverageChange, NamespaceMerge, NamespacePurge};
 use siltstone_format::manifest::{DeletedRows, Manifest};
 use siltstone_runtime::Runtime;
 use siltstone_runtime::memory::MemoryUse;
-use siltstone_runtime::read::{PackedChunk, Readers};
+use siltstone_runtime::read::{PackedChunk, ReadError, Readers};
 use siltstone_store::ObjectStore;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -37,7 +38,7 @@ pub(crate) struct Rewriter {
     committer: Committer,
     coverage: CoverageWriter,
     store: Arc<dyn ObjectStore>,
-    readers: Readers,
+    pub(crate) readers: Readers,
     turn: Arc<Mutex<()>>,
 }
 
@@ -95,8 +96,7 @@ impl Rewriter {
             }
         };
         if is_done {
-            self.readers.segments.forget(&segments);
-            self.readers.packs.forget(&packs);
+            self.readers.forget(&packs, &segments);
         }
         Ok(is_done)
     }
@@ -112,18 +112,36 @@ impl Rewriter {
         for (namespace, step) in steps {
             let Step::Packs { inputs, .. } = step else { continue };
             for pack in inputs {
-                let chunks = pack
-                    .chunks
-                    .iter()
-                    .filter_map(|chunk| Some((chunk.chunk, dropped.of_chunk(chunk.chunk)?)));
+                let chunks = pack.chunks.iter().filter_map(|chunk| {
+                    let rows =
+                        dropped.of_chunk(chunk.chunk).filter(|rows| rows.count() >= chunk.rows.into())?;
+                    Some((chunk.chunk, rows))
+                });
                 for (chunk, rows) in chunks.collect::<Vec<_>>() {
                     let at = PackedChunk { namespace: *namespace, pack, chunk };
-                    let offsets = self.readers.packs.chunk_offsets(manifest, at).await?;
-                    emptied.extend(offsets.iter().all(|offset| rows.contains(*offset)).then_some(chunk));
+                    emptied.extend(self.is_emptied(manifest, at, rows).await?.then_some(chunk));
                 }
             }
         }
         Ok(emptied)
+    }
+
+    /// Call only if as many rows are dropped as the chunk has. For a damaged chunk, whose offsets may be
+    /// unknown, that is sufficient.
+    async fn is_emptied(
+        &self,
+        manifest: &Manifest,
+        at: PackedChunk<'_>,
+        dropped: &Block,
+    ) -> Result<bool, ReadError> {
+        let offsets = self.readers.packs.chunk_offsets(manifest, at).await;
+        if offsets.is_ok_and(|offsets| offsets.iter().all(|offset| dropped.contains(*offset))) {
+            return Ok(true);
+        }
+        match self.readers.packs.chunk_to_copy(manifest, at).await {
+            Err(error) if error.is_damage() => Ok(true),
+            read => read.map(|_| false),
+        }
     }
 
     /// Adds the outputs to the object and their records to the plan's parts. Returns their named indexes.
@@ -138,7 +156,7 @@ impl Rewriter {
         let mut source = SourceObject::default();
         for (namespace, output) in std::mem::take(&mut plan.outputs) {
             if let Some((id, _)) = output.copied().filter(|(id, _)| !source.is(*id)) {
-                source.read(self.store.as_ref(), manifest, id, plan.copied[&id].clone()).await?;
+                source.read(self, manifest, id, plan.copied[&id].clone()).await?;
             }
             let part = plan.parts.entry(namespace).or_insert_with(|| empty_merge(namespace));
             let covered: Option<NewCoverage> = match output {

@@ -1,7 +1,7 @@
 //! Finds the namespaces of an object's replaced parts, which the manifest does not record.
 
 use super::{Rewriter, runs};
-use siltstone_core::{NamespaceId, ObjectId};
+use siltstone_core::{ErrorKind, NamespaceId, ObjectId};
 use siltstone_format::container::{ObjectSection, SectionKind, read_footer};
 use siltstone_format::manifest::Manifest;
 use siltstone_format::pack::{PackReader, footer_of_pack};
@@ -11,7 +11,7 @@ use std::collections::BTreeSet;
 
 impl Rewriter {
     /// Reads the parts of an object that do not start at one of the `live` offsets. Returns `None` if the
-    /// namespace of any is unknown, which includes every failure.
+    /// namespace of any is unknown, which includes every failure. A missing object holds nothing.
     pub(crate) async fn owners_of_replaced(
         &self,
         manifest: &Manifest,
@@ -21,6 +21,9 @@ impl Rewriter {
         let record = manifest.objects.get(&id)?.record;
         let key = keys::of_object(manifest, record.epoch, id);
         let footer = self.store.get_range(&key, record.footer.offset..record.footer.range().end()).await;
+        if footer.as_ref().is_err_and(|error| error.kind() == ErrorKind::NotFound) {
+            return Some(BTreeSet::new());
+        }
         let sections = read_footer(&footer.ok()?, &record.footer).ok()?.sections;
         let mut owners = BTreeSet::new();
         for mut run in runs(sections, |section| section.range.len.into(), self.config.input_bytes_max()) {

@@ -7,11 +7,12 @@ mod plan;
 
 pub use plan::{SealConfig, SealPlan, SealUnit};
 
+use crate::backoff::Backoff;
 use crate::commit::{CommitError, Committer, NewObject};
 use crate::job::JobSession;
 use crate::named_index::{CoverageWriter, IndexBuilders};
 use futures::stream::{self, StreamExt, TryStreamExt};
-use siltstone_core::{ErrorKind, ObjectId, PackId, SegmentId};
+use siltstone_core::{ChunkId, ErrorKind, ObjectId, PackId, SegmentId};
 use siltstone_format::command::{ChunkEnd, CoverageChange, NamespaceSeal};
 use siltstone_format::manifest::{Manifest, SliceRef};
 use siltstone_runtime::assignment::Assignment;
@@ -59,6 +60,11 @@ impl SealError {
             Self::Commit(error) => error.kind(),
         }
     }
+
+    /// Whether the inputs caused the failure, so that work on other inputs can still succeed.
+    pub(crate) fn is_caused_by_input(&self) -> bool {
+        !matches!(self, Self::Commit(_)) && !self.kind().is_retryable()
+    }
 }
 
 /// The background job that seals closed chunks.
@@ -93,10 +99,11 @@ impl Sealer {
         let (mut manifests, mut reassignments) =
             (self.job.metadata().watch(), self.job.assignment().changes());
         let mut waiting_since: Option<Instant> = None;
+        let mut backoff = self.job.backoff();
         loop {
             let manifest = manifests.borrow_and_update().clone();
-            let plan =
-                SealPlan::of(&manifest, &self.config, &|namespace| self.job.assignment().contains(namespace));
+            let planned_at = Instant::now();
+            let plan = self.plan(&manifest, self.job.assignment(), &backoff);
             waiting_since = (!plan.is_empty()).then(|| waiting_since.unwrap_or_else(Instant::now));
             let due = waiting_since.map(|since| since + Duration::from_millis(self.config.wait_ms_max));
             if plan.is_full
@@ -104,9 +111,11 @@ impl Sealer {
                 || due.is_some_and(|due| due <= Instant::now())
             {
                 waiting_since = None;
-                if let Err(error) = self.seal_round(self.job.assignment()).await {
+                if let Err(error) = self.seal_round(self.job.assignment(), &mut backoff).await {
                     problems.note(&error);
-                    tokio::time::sleep(self.job.retry_policy().failure()).await;
+                    if !error.is_caused_by_input() {
+                        tokio::time::sleep(self.job.retry_policy().failure()).await;
+                    }
                 }
                 continue;
             }
@@ -114,36 +123,50 @@ impl Sealer {
                 changed = manifests.changed() => if changed.is_err() { return },
                 () = reassignments.next() => {}
                 () = until(due) => {}
+                () = backoff.next_retry(planned_at) => {}
             }
         }
     }
 
     /// Seals everything that is closed now.
     pub(crate) async fn seal_all(&self, assignment: &Assignment) -> Result<(), SealError> {
-        while self.seal_round(assignment).await? {}
+        while self.seal_round(assignment, &mut self.job.backoff()).await? {}
         Ok(())
+    }
+
+    fn plan(&self, manifest: &Manifest, assignment: &Assignment, backoff: &Backoff<ChunkId>) -> SealPlan {
+        SealPlan::of(manifest, &self.config, &|namespace| assignment.contains(namespace), backoff)
     }
 
     /// Seals one object's worth of closed chunks and returns whether there were any. Rounds run one at a
     /// time, because two would pick the same chunks.
-    async fn seal_round(&self, assignment: &Assignment) -> Result<bool, SealError> {
+    async fn seal_round(
+        &self,
+        assignment: &Assignment,
+        backoff: &mut Backoff<ChunkId>,
+    ) -> Result<bool, SealError> {
         let _round = self.round.lock().await;
         let manifest = self.job.metadata().manifest();
-        let plan = SealPlan::of(&manifest, &self.config, &|namespace| assignment.contains(namespace));
+        let plan = self.plan(&manifest, assignment, backoff);
         if plan.is_empty() {
             return Ok(false);
         }
         let bytes_of =
             |unit: &SealUnit| (unit.namespace, unit.chunks.iter().map(|(_, chunk)| chunk.body_bytes).sum());
         usage::shared_step(&manifest, plan.units.iter().map(bytes_of))
-            .scope(self.seal(&manifest, plan))
+            .scope(self.seal(&manifest, &plan, backoff))
             .await?;
         Ok(true)
     }
 
     /// Executes a plan as one object and one commit. Losing the compare-and-swap to a concurrent commit is
-    /// not an error.
-    async fn seal(&self, manifest: &Manifest, plan: SealPlan) -> Result<(), SealError> {
+    /// not an error. A unit that cannot be built is an error only after the others are committed.
+    async fn seal(
+        &self,
+        manifest: &Manifest,
+        plan: &SealPlan,
+        backoff: &mut Backoff<ChunkId>,
+    ) -> Result<(), SealError> {
         let _memory = self.job.memory().reserve(MemoryUse::Seals, SealConfig::COPIES * plan.body_bytes).await;
         let mut object = self.committer.begin(2 * plan.units.len()).await?;
         let id = object.id();
@@ -155,17 +178,32 @@ impl Sealer {
         let build =
             |(unit, pack, segment)| async move { self.build(manifest, unit, id, pack, segment).await };
         let builds: Vec<_> = units.into_iter().map(build).collect();
-        let (built, coverage): (Vec<BuiltUnit>, Vec<_>) =
-            stream::iter(builds).buffered(self.threads).try_collect().await?;
-        let parts = place(&mut object, &plan, built);
-        if self
-            .committer
-            .commit_covered(manifest, object, parts, coverage.into_iter().flatten().collect())
-            .await?
-        {
-            self.forget_live(&plan);
+        let mut builds = stream::iter(builds).buffered(self.threads);
+        let mut units = Vec::new();
+        let mut built = Vec::new();
+        let mut coverage = Vec::new();
+        let mut outcome = Ok(());
+        for unit in &plan.units {
+            match builds.next().await.expect("each unit has a build") {
+                Ok((parts, covered)) => {
+                    units.push(unit);
+                    built.push(parts);
+                    coverage.extend(covered);
+                }
+                Err(error) if error.is_caused_by_input() => {
+                    backoff.note(unit.chunks.iter().map(|(chunk, _)| *chunk));
+                    outcome = outcome.and(Err(error));
+                }
+                Err(error) => return Err(error),
+            }
         }
-        Ok(())
+        if !units.is_empty() {
+            let parts = place(&mut object, &units, built);
+            if self.committer.commit_covered(manifest, object, parts, coverage).await? {
+                self.forget_live(&units);
+            }
+        }
+        outcome
     }
 
     async fn build(
@@ -204,22 +242,20 @@ impl Sealer {
         })
     }
 
-    fn forget_live(&self, plan: &SealPlan) {
-        for slice in
-            plan.units.iter().flat_map(|unit| &unit.chunks).flat_map(|(_, record)| record.slices.iter())
-        {
+    fn forget_live(&self, units: &[&SealUnit]) {
+        for slice in units.iter().flat_map(|unit| &unit.chunks).flat_map(|(_, record)| record.slices.iter()) {
             self.live.remove(slice.batch, slice.range.offset);
         }
     }
 }
 
 /// Adds the built units to the object and returns the changes to each namespace.
-fn place(object: &mut NewObject, plan: &SealPlan, built: Vec<BuiltUnit>) -> Vec<NamespaceSeal> {
+fn place(object: &mut NewObject, units: &[&SealUnit], built: Vec<BuiltUnit>) -> Vec<NamespaceSeal> {
     let mut parts: BTreeMap<_, NamespaceSeal> = BTreeMap::new();
     let part_of =
         |namespace| NamespaceSeal { namespace, inputs: Vec::new(), packs: Vec::new(), segments: Vec::new() };
     let (packs, segments) = BuiltUnit::place(built, object.writer());
-    for ((unit, pack), segment) in plan.units.iter().zip(packs).zip(segments) {
+    for ((unit, pack), segment) in units.iter().zip(packs).zip(segments) {
         let part = parts.entry(unit.namespace).or_insert_with(|| part_of(unit.namespace));
         part.inputs.extend(
             unit.chunks

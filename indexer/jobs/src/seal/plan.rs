@@ -1,5 +1,6 @@
 //! Plans which closed chunks are sealed together, and when. Pure functions.
 
+use crate::backoff::Backoff;
 use siltstone_core::{ChunkId, NamespaceId};
 use siltstone_format::manifest::{ChunkRecord, Manifest};
 use std::sync::Arc;
@@ -59,12 +60,18 @@ pub struct SealPlan {
 
 impl SealPlan {
     /// Selects the closed chunks of the assigned namespaces in manifest order, until the object is full.
-    #[must_use]
-    pub fn of(manifest: &Manifest, config: &SealConfig, is_assigned: &dyn Fn(NamespaceId) -> bool) -> Self {
+    /// A chunk whose unit has failed waits, and then gets a unit of its own.
+    pub(super) fn of(
+        manifest: &Manifest,
+        config: &SealConfig,
+        is_assigned: &dyn Fn(NamespaceId) -> bool,
+        backoff: &Backoff<ChunkId>,
+    ) -> Self {
         let mut plan = Self::default();
-        for (chunks, (namespace, id, chunk)) in
-            manifest.sealable().filter(|(namespace, ..)| is_assigned(namespace.id)).enumerate()
-        {
+        let ready = manifest
+            .sealable()
+            .filter(|(namespace, id, _)| is_assigned(namespace.id) && !backoff.is_waiting(id));
+        for (chunks, (namespace, id, chunk)) in ready.enumerate() {
             if plan.body_bytes >= config.body_bytes_max || chunks >= config.chunks_max {
                 plan.is_full = true;
                 break;
@@ -74,7 +81,10 @@ impl SealPlan {
             plan.body_bytes += chunk.body_bytes.max(slice_bytes);
             match plan.units.last_mut() {
                 Some(unit)
-                    if unit.namespace == namespace.id && unit.chunks.len() < config.unit_chunks_max =>
+                    if unit.namespace == namespace.id
+                        && unit.chunks.len() < config.unit_chunks_max
+                        && !backoff.has_failed(&id)
+                        && !backoff.has_failed(&unit.chunks[0].0) =>
                 {
                     unit.chunks.push((id, chunk.clone()))
                 }

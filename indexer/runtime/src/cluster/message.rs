@@ -57,6 +57,8 @@ pub enum PeerMethod {
     AdmitWrite,
     /// Returns the counters of ingest rules.
     RuleCounts,
+    /// Requests an inspection of an object that another member found damaged.
+    SuspectObject,
 }
 
 impl PeerMethod {
@@ -82,6 +84,7 @@ impl PeerMethod {
             Self::WaitForCommit => "wait_for_commit",
             Self::AdmitWrite => "admit_write",
             Self::RuleCounts => "rule_counts",
+            Self::SuspectObject => "suspect_object",
         }
     }
 }

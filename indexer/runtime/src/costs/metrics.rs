@@ -7,7 +7,7 @@ use prometheus::core::Collector;
 use prometheus::{GaugeVec, Opts};
 use siltstone_core::SharedSort;
 use siltstone_cost::{GIB, GPU_POOL, MONTH_HOURS};
-use siltstone_metrics::MetricFamily;
+use siltstone_metrics::{MetricFamily, OTHER_NAMES};
 
 fn gauges(name: &str, help: &str, labels: &[&str]) -> GaugeVec {
     GaugeVec::new(Opts::new(format!("{PREFIX}_cost_{name}"), help), labels)
@@ -39,7 +39,7 @@ impl CostTracker {
         let mut stored = if is_first { stored_bytes(&manifest) } else { Vec::new() };
         stored.shared_sort_by_key(|(_, bytes)| std::cmp::Reverse(*bytes));
         for (rank, (namespace, bytes)) in stored.into_iter().enumerate() {
-            let namespace = if rank < self.0.usage.metric_namespaces_max() { namespace } else { "" };
+            let namespace = if rank < self.0.usage.metric_namespaces_max() { namespace } else { OTHER_NAMES };
             let dollars = prices.storage_gib_month.dollars() * bytes as f64 / (GIB * MONTH_HOURS) as f64;
             storage.with_label_values(&[namespace, team_of(namespace)]).add(dollars);
         }

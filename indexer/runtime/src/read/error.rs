@@ -86,7 +86,7 @@ pub enum ReadError {
         source: StoreError,
     },
     /// A stored block is corrupt.
-    #[error("failed to read {what} of {key}: {source}; restore the object from a backup")]
+    #[error("failed to read {what} of {key}: {source}")]
     Corrupt {
         /// The data being read.
         what: String,
@@ -263,6 +263,18 @@ impl From<JoinError> for ReadError {
 }
 
 impl ReadError {
+    /// Whether stored bytes are missing or fail verification. A mismatch with the manifest does not count,
+    /// because the object may be intact.
+    #[must_use]
+    pub fn is_damage(&self) -> bool {
+        match self {
+            Self::Store { source, .. } => super::damaged_objects::is_lost(source),
+            Self::Corrupt { source, .. } => source.kind() == ErrorKind::Corrupt,
+            Self::Segment { .. } | Self::VectorSet { .. } => self.kind() == ErrorKind::Corrupt,
+            _ => false,
+        }
+    }
+
     /// Returns the error category.
     #[must_use]
     pub fn kind(&self) -> ErrorKind {

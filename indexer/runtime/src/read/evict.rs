@@ -5,11 +5,24 @@ use super::Readers;
 use super::memory::CacheKey;
 use crate::usage;
 use rustc_hash::FxHashSet;
-use siltstone_core::VectorIndexId;
+use siltstone_core::{PackId, SegmentId, VectorIndexId};
 use siltstone_metadata_client::MetadataClient;
 use std::sync::Arc;
 
 impl Readers {
+    /// Evicts replaced packs and segments from memory.
+    pub fn forget(&self, packs: &[PackId], segments: &[SegmentId]) {
+        let packs = FxHashSet::from_iter(packs);
+        let segments = FxHashSet::from_iter(segments);
+        self.packs.memory.forget(|key| match key {
+            CacheKey::Pack(id) | CacheKey::Chunk(_, id, ..) => packs.contains(id),
+            CacheKey::Footer(id) | CacheKey::OfSegment(id, _) | CacheKey::PlanState(id, _) => {
+                segments.contains(id)
+            }
+            _ => false,
+        });
+    }
+
     /// Evicts everything that the newest manifest does not reference, in memory and on disk. Running queries
     /// retain their references.
     pub async fn evict_unreferenced(&self, metadata: &Arc<dyn MetadataClient>) {

@@ -2,8 +2,10 @@
 //! background jobs share them.
 
 mod damage;
+mod damaged_objects;
 mod error;
 mod evict;
+mod inspect;
 mod live;
 mod live_codes;
 mod memory;
@@ -20,7 +22,9 @@ mod vector_routers;
 mod vector_sections;
 
 pub use damage::DamagedIndexes;
+pub use damaged_objects::{DamagedObjects, DamagedParts};
 pub use error::ReadError;
+pub use inspect::{NamespaceDamage, ObjectDamage, ReferencedObject};
 pub use live::LiveRows;
 pub use live_codes::LiveCodes;
 pub use memory::MemoryCache;
@@ -50,6 +54,14 @@ pub struct Readers {
     pub segments: Arc<SegmentCache>,
     pub vector_sets: Arc<VectorSetCache>,
     pub indexes: Arc<VectorIndexCache>,
+}
+
+impl Readers {
+    /// The damage that these readers have met.
+    #[must_use]
+    pub fn damaged(&self) -> &Arc<DamagedObjects> {
+        &self.packs.reader.damaged
+    }
 }
 
 /// The current and maximum memory use of a cache.

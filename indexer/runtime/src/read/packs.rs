@@ -10,7 +10,7 @@ use crate::keys;
 use crate::storage::DiskCache;
 use crate::usage::count_lookup;
 use bytes::Bytes;
-use siltstone_core::{ChunkId, NamespaceId, PackId};
+use siltstone_core::{ChunkId, NamespaceId};
 use siltstone_format::batch::decode_slice;
 use siltstone_format::manifest::{ByteRange, Manifest, NamespaceManifest, PackRecord, SliceRef};
 use siltstone_format::pack::{ChunkEntry, PackColumn, PackPatterns, PackReader, SlotLayout, StoredChunk};
@@ -193,9 +193,18 @@ impl PackCache {
         at: PackedChunk<'_>,
     ) -> Result<CopiedChunk, ReadError> {
         let opened = self.open(manifest, at, ReadSize::Blocks).await?;
-        let (entry, what) = (entry_of(&opened, at.chunk)?, || format!("chunk {}", at.chunk));
-        let bytes =
-            self.read(&opened.key, at.pack.range, what, entry.range_of_all(), ReadSize::Blocks).await?;
+        self.read_to_copy(&opened, at, ReadSize::Blocks).await
+    }
+
+    /// Reads and verifies all blocks of a chunk.
+    pub(super) async fn read_to_copy(
+        &self,
+        opened: &OpenedPack,
+        at: PackedChunk<'_>,
+        size: ReadSize,
+    ) -> Result<CopiedChunk, ReadError> {
+        let (entry, what) = (entry_of(opened, at.chunk)?, || format!("chunk {}", at.chunk));
+        let bytes = self.read(&opened.key, at.pack.range, what, entry.range_of_all(), size).await?;
         if entry.has_field_columns {
             entry.verify(&bytes).map_err(self.corrupt(&opened.key, what))?;
             return Ok(CopiedChunk::Encoded(entry.clone(), bytes));
@@ -280,15 +289,6 @@ impl PackCache {
         at: PackedChunk<'_>,
     ) -> Result<Arc<[u16]>, ReadError> {
         Ok(offsets_of(entry_of(&*self.open(manifest, at, ReadSize::Blocks).await?, at.chunk)?))
-    }
-
-    /// Evicts the cached data of replaced packs.
-    pub fn forget(&self, replaced: &[PackId]) {
-        if !replaced.is_empty() {
-            self.memory.forget(
-                |key| matches!(key, CacheKey::Pack(id) | CacheKey::Chunk(_, id, ..) if replaced.contains(id)),
-            );
-        }
     }
 
     /// The timestamps of a chunk of a pack, row by row.
@@ -383,7 +383,7 @@ impl PackCache {
         }
     }
 
-    async fn read_pack(
+    pub(super) async fn read_pack(
         &self,
         manifest: &Manifest,
         pack: &PackRecord,

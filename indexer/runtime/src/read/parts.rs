@@ -1,5 +1,6 @@
 //! Reads ranges of packs, segments and slices, through the disk cache if there is one.
 
+use super::DamagedObjects;
 use crate::storage::DiskCache;
 use bytes::Bytes;
 use siltstone_format::manifest::ByteRange;
@@ -23,6 +24,7 @@ pub enum ReadSize {
 pub struct PartReader {
     pub store: Arc<dyn ObjectStore>,
     pub disk_cache: Option<DiskCache>,
+    pub damaged: Arc<DamagedObjects>,
 }
 
 impl PartReader {
@@ -33,13 +35,14 @@ impl PartReader {
         range: Range<u64>,
         size: ReadSize,
     ) -> Result<Bytes, StoreError> {
-        match (&self.disk_cache, size) {
+        let read = match (&self.disk_cache, size) {
             (Some(cache), ReadSize::Exact) => {
                 cache.read_exact_range(key, &(part.offset..part.end()), range).await
             }
             (Some(cache), ReadSize::Blocks) => cache.read(key, &(part.offset..part.end()), range).await,
             (None, _) | (_, ReadSize::Uncached) => self.store.get_range(key, range).await,
-        }
+        };
+        read.inspect_err(|error| self.damaged.note_failed_read(key, error))
     }
 
     /// How to read small scattered ranges of this much data. Whole blocks fill the disk cache with few
@@ -91,8 +94,9 @@ impl PartReader {
         }
     }
 
-    /// Evicts an object that was found to be corrupt from the disk cache.
+    /// Evicts an object that was found to be corrupt from the disk cache, and requests its inspection.
     pub(super) fn forget(&self, key: &str) {
+        self.damaged.suspect(key);
         if let Some(cache) = &self.disk_cache {
             cache.forget(key);
         }

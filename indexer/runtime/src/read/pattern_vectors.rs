@@ -1,7 +1,7 @@
 //! A cache of opened pattern vector sets, keyed by id. Sets are immutable.
 
 use super::memory::{CacheKey, CacheKind, MemoryCache};
-use super::{MemoryUsage, ReadError};
+use super::{DamagedObjects, MemoryUsage, ReadError};
 use crate::keys;
 use siltstone_core::VectorSetId;
 use siltstone_format::manifest::{Manifest, VectorSetRecord};
@@ -23,12 +23,17 @@ pub struct VectorSet {
 /// Opens and caches vector sets.
 pub struct VectorSetCache {
     store: Arc<dyn ObjectStore>,
+    damaged: Arc<DamagedObjects>,
     memory: Arc<MemoryCache>,
 }
 
 impl VectorSetCache {
-    pub const fn new(store: Arc<dyn ObjectStore>, memory: Arc<MemoryCache>) -> Self {
-        Self { store, memory }
+    pub const fn new(
+        store: Arc<dyn ObjectStore>,
+        damaged: Arc<DamagedObjects>,
+        memory: Arc<MemoryCache>,
+    ) -> Self {
+        Self { store, damaged, memory }
     }
 
     /// The current memory usage.
@@ -81,11 +86,23 @@ impl VectorSetCache {
         manifest: &Manifest,
         record: &VectorSetRecord,
     ) -> Result<Arc<PatternVectors>, ReadError> {
+        let read = self.read_from(&*self.store, manifest, record).await;
+        if read.as_ref().is_err_and(ReadError::is_damage) {
+            self.damaged.suspect(key_of(manifest, record).as_str());
+        }
+        read
+    }
+
+    pub(super) async fn read_from(
+        &self,
+        store: &dyn ObjectStore,
+        manifest: &Manifest,
+        record: &VectorSetRecord,
+    ) -> Result<Arc<PatternVectors>, ReadError> {
         let key = key_of(manifest, record);
         let what = || format!("vector set {}", record.id);
         let range = record.byte_range();
-        let bytes = self
-            .store
+        let bytes = store
             .get_range(&key, range.offset..range.end())
             .await
             .map_err(|source| ReadError::Store { what: what(), source })?;

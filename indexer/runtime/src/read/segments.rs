@@ -214,18 +214,6 @@ impl SegmentCache {
         u64::from(record.range.len) + u64::from(record.footer.len)
     }
 
-    /// Evicts replaced segments.
-    pub fn forget(&self, replaced: &[SegmentId]) {
-        if !replaced.is_empty() {
-            self.memory.forget(|key| match key {
-                CacheKey::Footer(id) | CacheKey::OfSegment(id, _) | CacheKey::PlanState(id, _) => {
-                    replaced.contains(id)
-                }
-                _ => false,
-            });
-        }
-    }
-
     async fn open_footer(
         &self,
         manifest: &Manifest,

@@ -6,7 +6,7 @@ use crate::metrics::PREFIX;
 use prometheus::core::Collector;
 use prometheus::{CounterVec, Opts};
 use siltstone_core::SharedSort;
-use siltstone_metrics::{MetricFamilies, MetricFamily};
+use siltstone_metrics::{MetricFamilies, MetricFamily, OTHER_NAMES};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,8 +15,11 @@ impl UsageTracker {
         self.0.config.metric_namespaces_max
     }
 
-    /// Returns the namespaces that have their own series.
+    /// Returns the namespaces that have their own series, or the one label that replaces them all.
     pub(crate) fn busiest_namespaces(&self) -> Vec<String> {
+        if self.metric_namespaces_max() == 0 {
+            return vec![OTHER_NAMES.to_owned()];
+        }
         busiest(&self.report().namespaces, self.metric_namespaces_max())
             .into_iter()
             .map(str::to_owned)
@@ -60,6 +63,12 @@ impl UsageTracker {
                 (counters("usage", &["work"]), counters("namespace_usage", &["work", "log_namespace"]));
             for (kind, cost) in &report.totals {
                 totals.with_label_values(&[kind.as_str()]).inc_by(cost[resource] as f64 / divisor);
+                // Panels by namespace then show the total.
+                if self.metric_namespaces_max() == 0 {
+                    namespaces
+                        .with_label_values(&[kind.as_str(), OTHER_NAMES])
+                        .inc_by(cost[resource] as f64 / divisor);
+                }
             }
             for account in report
                 .namespaces

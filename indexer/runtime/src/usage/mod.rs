@@ -43,13 +43,13 @@ pub struct UsageConfig {
     pub limits: QueryLimits,
     /// The pool of processes that this one belongs to.
     pub pool: &'static str,
-    /// The maximum number of namespaces with their own metrics.
+    /// The maximum number of namespaces with their own metrics. With 0, no metric has the name of a tenant.
     pub metric_namespaces_max: usize,
 }
 
 impl Default for UsageConfig {
     fn default() -> Self {
-        Self { limits: QueryLimits::default(), pool: "default", metric_namespaces_max: 100 }
+        Self { limits: QueryLimits::default(), pool: "default", metric_namespaces_max: 0 }
     }
 }
 

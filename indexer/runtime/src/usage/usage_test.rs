@@ -89,7 +89,7 @@ fn cpu_time_is_charged_to_innermost_context() {
 
 #[test]
 fn only_busiest_namespaces_get_metric_series() {
-    let usage = UsageTracker::default();
+    let usage = UsageTracker::new(UsageConfig { metric_namespaces_max: 100, ..UsageConfig::default() });
     for number in 1..=3_000 {
         usage.book(
             WorkKind::Query,

@@ -76,6 +76,20 @@ pub enum DeleteError {
     /// The namespace does not exist.
     #[error("failed to delete: there is no namespace {namespace:?}")]
     UnknownNamespace { namespace: String },
+    /// The object does not exist, or holds only derived data.
+    #[error(
+        "failed to delete: no entries are stored under this key; pass a key that `siltstone status` shows"
+    )]
+    UnknownObject,
+    /// The namespaces are not named, because they may belong to other tenants.
+    #[error("permission denied: {principal} cannot delete in any namespace of this object")]
+    ObjectPermission { principal: Principal },
+    /// Older binaries cannot read the command (SV-1).
+    #[error(
+        "deleting the entries of a damaged batch requires storage version 4; upgrade all metadata members \
+         and indexers, which raises it"
+    )]
+    SlicesNeedUpgrade,
     /// The metadata group is unavailable or rejected the delete. A large delete may have been applied in
     /// part, and can be repeated.
     #[error("failed to delete: {0}")]
@@ -91,6 +105,9 @@ impl DeleteError {
             Self::Query { .. } => ErrorKind::InvalidInput,
             Self::DuringExport => ErrorKind::Conflict,
             Self::UnknownNamespace { .. } => ErrorKind::NotFound,
+            Self::UnknownObject => ErrorKind::NotFound,
+            Self::ObjectPermission { .. } => ErrorKind::PermissionDenied,
+            Self::SlicesNeedUpgrade => ErrorKind::Unsupported,
             Self::Metadata(error) => error.kind(),
         }
     }
@@ -272,7 +289,7 @@ impl SearchEngine {
         Ok((manifest, namespace))
     }
 
-    async fn commit_delete(
+    pub(super) async fn commit_delete(
         &self,
         namespace: NamespaceId,
         targets: Vec<DeleteTarget>,

@@ -11,6 +11,7 @@
 mod authorized_view;
 mod changes;
 mod delete;
+mod delete_damaged;
 mod delete_preview;
 mod delete_status;
 mod discards;
@@ -38,6 +39,7 @@ pub(crate) use authorized_view::AuthorizedView;
 pub use changes::{ChangesParams, Comparison};
 pub(crate) use delete::matching_rows;
 pub use delete::{DeleteError, DeleteOutcome, DeleteParams};
+pub use delete_damaged::{DamagedDeletes, namespaces_in_object};
 pub use delete_preview::DeletePreview;
 pub use delete_status::DeleteStatus;
 pub use error::NAMESPACES_MAX;

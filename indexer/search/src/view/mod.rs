@@ -224,11 +224,11 @@ impl Views {
     ) -> Self {
         let (memory, reader) = (
             Arc::new(MemoryCache::new(config.cache_bytes_max)),
-            PartReader { store: store.clone(), disk_cache: cache.clone() },
+            PartReader { store: store.clone(), disk_cache: cache.clone(), damaged: Arc::default() },
         );
         let pool = MemoryPool::new(shares, memory.clone(), live.clone());
         let store = cache.map_or(store, |cache| Arc::new(cache));
-        let vector_sets = Arc::new(VectorSetCache::new(store, memory.clone()));
+        let vector_sets = Arc::new(VectorSetCache::new(store, reader.damaged.clone(), memory.clone()));
         let indexes = Arc::new(VectorIndexCache::new(reader.clone(), memory.clone()));
         let (segments, packs) = (
             Arc::new(SegmentCache::new(reader.clone(), memory.clone())),

@@ -4,8 +4,8 @@
 use super::*;
 use siltstone_core::RowAddress;
 use siltstone_format::command::{
-    AdvanceDeletes, CommitDelete, CommitExpiry, CommitPurge, CommitUpdates, DeleteTarget, NamespaceExpiry,
-    NamespacePurge, NamespaceUpdate,
+    AdvanceDeletes, CommitDelete, CommitExpiry, CommitPurge, CommitUpdates, DeleteTarget, LostSlices,
+    NamespaceExpiry, NamespacePurge, NamespaceUpdate,
 };
 use siltstone_format::manifest::{
     DeleteRequest, DeleteState, DeletedRows, NamespaceManifest, PackChunk, VectorIndexRole, VectorLayout,
@@ -280,4 +280,33 @@ fn delete_marks_are_removed_with_expired_chunks() {
     );
     assert_eq!(shop.delete(2, &[(1, 0)]), Reply::Done);
     assert_eq!((&shop.namespace().deleted, shop.namespace().visible_rows()), (&shop.rows(&[(2, 0)]), 2));
+}
+
+#[test]
+fn lost_slices_are_removed_once_and_their_offsets_stay_burned() {
+    let mut shop = Shop::new();
+    let open = shop.chunks[2];
+    let (batch, _) = shop.group.commit(shop.writer, vec![slice(shop.id, open, 3, 4)]);
+    let closed = shop.group.closed(shop.writer, shop.id, 6);
+    shop.delete(1, &[(2, 0), (2, 4)]);
+    let view = shop.version();
+    let lost = |chunk, offset, body_bytes| LostSlices { chunk, first_offsets: vec![offset], body_bytes };
+    let target =
+        DeleteTarget::Slices(vec![lost(open, 3, 320), lost(closed, 0, 480), lost(shop.chunks[0], 0, 1)]);
+    assert_eq!(shop.delete_target(2, target.clone()), Reply::Rejected(Rejection::StorageVersionTooOld));
+    shop.group.apply(CommandBody::RaiseVersion { version: 6 });
+    for _ in 0..2 {
+        assert_eq!(shop.delete_target(2, target.clone()), Reply::Done);
+        assert_eq!([shop.request(2).rows, shop.namespace().visible_rows()], [9, 14]);
+        assert_eq!(shop.namespace().chunks[&open].body_bytes, 240);
+    }
+    assert!(shop.group.machine.manifest().retired_batches.get(batch).is_some());
+    assert!(!shop.namespace().chunks.contains_key(&closed));
+
+    assert_eq!(shop.group.commit(shop.writer, vec![slice(shop.id, open, 7, 1)]).1, accepted(1));
+    shop.group.apply(CommandBody::CloseChunks { epoch: shop.writer, chunks: vec![open] });
+    let seal = shop.group.seal(shop.job, shop.id, &[open]);
+    assert_eq!(shop.group.apply(CommandBody::CommitSeal(seal)), Reply::Done);
+    shop.delete_target(3, DeleteTarget::Rows { view, rows: shop.rows(&[(2, 1), (2, 5)]) });
+    assert_eq!(shop.request(3).rows, 1);
 }

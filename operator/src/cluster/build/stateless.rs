@@ -177,7 +177,8 @@ pub(super) fn common_env(
         env("SILTSTONE_PEER_NAME", names.host()),
         env("SILTSTONE_LISTEN_METRICS", format!("[::]:{METRICS_PORT}")),
     ];
-    variables.extend(cluster.hides_names_in_metrics().then(|| env("SILTSTONE_USAGE_NAMESPACES", "0")));
+    let named = cluster.shows_names_in_metrics().map(|shows| if shows { "100" } else { "0" });
+    variables.extend(named.map(|count| env("SILTSTONE_USAGE_NAMESPACES", count)));
     variables.extend(tls_env());
     variables.extend(store_env(cluster));
     variables
