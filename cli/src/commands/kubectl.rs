@@ -298,6 +298,7 @@ async fn web(args: &WebArgs, screen: &mut Screen) -> Result<(), Failure> {
         ))
     };
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, args.port)).await.map_err(failed)?;
+    #[expect(clippy::disallowed_methods, reason = "a secret must not be reproducible")]
     let token = format!("{:032x}", rand::random::<u128>());
     screen.line(&format!("http://{}/#token={token}", listener.local_addr().map_err(failed)?))?;
     screen.flush()?;
