@@ -1986,7 +1986,7 @@ spec:
                     nullable: true
                     type: array
                   maxRetention:
-                    description: "Longest retention that a namespace may choose, such as 1y. Lowering it deletes older entries. Default:\nforever."
+                    description: "Longest retention that a namespace may choose, such as 1y. Lowering it deletes older entries after a\nday. Default: forever."
                     maxLength: 10
                     nullable: true
                     pattern: "^([1-9][0-9]*[hdwy]|forever)$"
@@ -2495,7 +2495,7 @@ spec:
                 - message: "set either backup or newest: true"
                   rule: "has(self.backup) != (has(self.newest) && self.newest)"
               retention:
-                description: "How long log entries are retained, such as 36h, 30d, 2w, 1y or forever. A LogNamespace overrides this\nfor its namespace. Default: forever."
+                description: "How long log entries are retained, such as 36h, 30d, 2w, 1y or forever. A LogNamespace overrides this\nfor its namespace. Adding or shortening it requires permission to delete, and deletes older entries\nafter a day. Default: forever."
                 maxLength: 10
                 nullable: true
                 type: string
@@ -3092,7 +3092,7 @@ spec:
             description: Log settings of this namespace.
             properties:
               ingestRules:
-                description: "Rules that drop, sample or mask entries before they are stored. While one is invalid, the previous\nrules stay in effect. Default: none."
+                description: "Rules that drop, sample or mask entries before they are stored. While one is invalid, the previous\nrules stay in effect. Removing the field keeps the masks; an empty list removes them. Default: none."
                 items:
                   description: An ingest rule.
                   properties:
@@ -3147,7 +3147,7 @@ spec:
                 - name
                 x-kubernetes-list-type: map
               retention:
-                description: "How long log entries are retained, such as 36h, 30d, 2w, 1y or forever. Older entries are deleted.\nDefault: the SearchCluster's retention."
+                description: "How long log entries are retained, such as 36h, 30d, 2w, 1y or forever. Adding or shortening it\nrequires permission to delete, and deletes older entries after a day. Removing it keeps the retention.\nDefault: the SearchCluster's retention."
                 maxLength: 10
                 nullable: true
                 type: string

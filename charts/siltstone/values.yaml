@@ -21,10 +21,10 @@ crds:
 # Add permissions for Siltstone resources to the built-in view, edit and admin roles (aggregated ClusterRoles).
 peopleRoles: true
 
-# Let the edit and admin roles, and any other that can update lognamespaces, delete log entries. If false, bind the ClusterRole siltstone-delete instead.
-editMayDelete: true
+# Let the edit and admin roles delete log entries and shorten retentions. If false, bind the ClusterRole siltstone-delete to those who may.
+editMayDelete: false
 
-# Create a ValidatingAdmissionPolicy that lets only cluster administrators create a SearchCluster that serves all namespaces or has a collector. If false, the operator cannot run collectors.
+# Create a ValidatingAdmissionPolicy that lets only cluster administrators create a SearchCluster that serves all namespaces or has a collector. Another requires permission to delete for a shorter retention. If false, the operator cannot run collectors, and LogNamespaces cannot shorten retentions without editMayDelete.
 admissionPolicy: true
 
 # Create the cluster-wide objects with fixed names. Set this and crds.install to false in every release after the first.

@@ -37,10 +37,11 @@ fn import(server: &Server, namespace: &str, lines: &[(&str, &str)]) {
 fn filled(lines: &[(&str, &str)]) -> (tempfile::TempDir, Server) {
     let data = tempfile::tempdir().unwrap();
     let tokens = json!([
-        {"token": ROOT, "principal": "root", "read": ["*"], "write": ["*"], "administer": ["*"]},
-        {"token": ANN, "principal": "ann", "administer": ["shop"]},
+        {"token": ROOT, "principal": "root", "read": ["*"], "write": ["*"], "administer": ["*"],
+            "delete": ["*"]},
+        {"token": ANN, "principal": "ann", "administer": ["shop"], "delete": ["shop"]},
         {"token": BOB, "principal": "bob", "read": ["*"], "write": ["*"]},
-        {"token": EDITOR, "principal": "editor", "write": ["*"], "administer": ["*"], "delete": []},
+        {"token": EDITOR, "principal": "editor", "write": ["*"], "administer": ["*"]},
         {"token": ERASER, "principal": "eraser", "delete": ["shop"]},
     ]);
     std::fs::write(data.path().join("tokens"), tokens.to_string()).unwrap();

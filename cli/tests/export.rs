@@ -199,7 +199,7 @@ async fn running_export_pins_removed_objects_but_tail_does_not() {
     let _tail = Process::spawn(server.command(&["tail", "-n", "shop"]).stdout(Stdio::null()));
     let (process, stdout) = begin(&server);
     settle(&server).await;
-    server.ok(&["retention", "-n", "shop", "1h"]);
+    server.ok(&["retention", "-n", "shop", "1h", "--yes"]);
     wait_until("all entries expire", || {
         server.ok(&["search", "-n", "shop", "placed", "-o", "raw", "--limit", "1"]).is_empty()
     });

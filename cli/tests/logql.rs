@@ -228,7 +228,7 @@ fn limits_are_configured_and_drilldown_gets_partial_results() {
     );
     assert_eq!(lines(&server, &format!(r#"{{namespace="shop"}} |> {}"#, patterns[0]["pattern"])).len(), 9);
 
-    server.ok(&["retention", "30d"]);
+    server.ok(&["retention", "30d", "--yes"]);
     let limits = get(server.http, "/loki/api/v1/drilldown-limits");
     for part in
         [r#""retention_period":"720h""#, r#""max_query_series":7"#, r#""max_entries_limit_per_query":6000"#]

@@ -50,8 +50,9 @@ fn wait_for_storage_version_2(server: &Server) {
 fn with_tenants() -> (tempfile::TempDir, Server) {
     let data = tempfile::tempdir().unwrap();
     let tokens = json!([
-        {"token": ROOT, "principal": "root", "read": ["*"], "write": ["*"], "administer": ["*"]},
-        {"token": READER, "principal": "ann", "read": ["shop"], "administer": ["shop"]},
+        {"token": ROOT, "principal": "root", "read": ["*"], "write": ["*"], "administer": ["*"],
+            "delete": ["*"]},
+        {"token": READER, "principal": "ann", "read": ["shop"], "administer": ["shop"], "delete": ["shop"]},
     ]);
     let path = data.path().join("tokens.json");
     std::fs::write(&path, tokens.to_string()).unwrap();
@@ -340,7 +341,7 @@ fn a_repeat_of_a_partly_rejected_push_adds_the_rejected_lines() {
     let same_namespace = json!([stream("bank", "web", "line-c")[0], old("bank", "line-d")]);
     assert_eq!(push(&server, "", &stream("bank", "web", "creates the namespace")).0, 204);
     for (retention, status) in [("1h", 400), ("forever", 204)] {
-        server.ok(&["retention", retention, "-n", "bank"]);
+        server.ok(&["retention", retention, "-n", "bank", "--yes"]);
         assert_eq!(
             [&other_namespace, &same_namespace].map(|streams| push(&server, "", streams).0),
             [status; 2]

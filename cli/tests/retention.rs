@@ -81,9 +81,16 @@ async fn expired_entries_and_objects_are_deleted_and_others_remain() {
     let before = collected(&server, data.path());
     assert!(server.ok(&["retention"]).lines().nth(1).unwrap().split_whitespace().eq(["*", "forever", "all"]));
 
-    let output = server.cli(&["retention", "-n", "shop", "36h"]);
+    let delayed = text(&server.cli(&["retention", "-n", "shop", "36h"]).stderr);
+    assert!(delayed.contains("up to 1,200 entries") && delayed.contains("retention to default"), "{delayed}");
+    assert!(server.ok(&["retention", "-n", "shop"]).contains("forever  all (36h from "));
+    settle(&server).await;
+    assert_eq!(count(&server, "*"), 3 * LINES);
+
+    let output = server.cli(&["retention", "-n", "shop", "36h", "--yes"]);
     assert!(
-        output.status.success() && text(&output.stderr).contains("retained for 36h"),
+        output.status.success()
+            && text(&output.stderr).contains("retained for 36h; deleting up to 800 entries"),
         "{}",
         text(&output.stderr)
     );
@@ -140,8 +147,10 @@ fn retention_requires_namespace_admin_and_at_least_an_hour() {
     let data = tempfile::tempdir().unwrap();
     let tokens = data.path().join("tokens.json");
     let records = format!(
-        r#"[{{"token": "{ROOT}", "principal": "root", "read": ["*"], "write": ["*"], "administer": ["*"]}},
-        {{"token": "{ANN}", "principal": "ann", "read": ["shop", "bank"], "write": ["shop"], "administer": ["shop"]}}]"#
+        r#"[{{"token": "{ROOT}", "principal": "root", "read": ["*"], "write": ["*"], "administer": ["*"],
+            "delete": ["bank"]}},
+        {{"token": "{ANN}", "principal": "ann", "read": ["shop", "bank"], "write": ["shop"], "administer": ["shop"],
+            "delete": ["shop"]}}]"#
     );
     std::fs::write(&tokens, records).unwrap();
     let server = Server::start(&data.path().join("data"), &["--tokens", tokens.to_str().unwrap()]);
@@ -184,4 +193,36 @@ fn retention_requires_namespace_admin_and_at_least_an_hour() {
         2,
         "NS-2: nothing of a namespace that she may not read"
     );
+}
+
+#[test]
+fn shortening_a_retention_requires_permission_to_delete_and_is_audited() {
+    let data = tempfile::tempdir().unwrap();
+    let tokens = data.path().join("tokens.json");
+    let records = serde_json::json!([
+        {"token": ROOT, "principal": "root", "write": ["*"], "administer": ["*"], "delete": ["*"]},
+        {"token": ANN, "principal": "ann", "administer": ["*"]},
+    ]);
+    std::fs::write(&tokens, records.to_string()).unwrap();
+    let mut server = Server::start(&data.path().join("data"), &["--tokens", tokens.to_str().unwrap()]);
+    let import = ["import", "-", "-n", "shop", "--token", ROOT];
+    assert!(cli_with(&import, Some(server.grpc), Some(b"a line\n")).status.success());
+    for (token, line, outcome, entries) in [
+        (ANN, "-n shop 1h --yes", "denied", None),
+        (ANN, "1h", "denied", None),
+        (ROOT, "-n shop 1y", "ok", Some(0)),
+        (ROOT, "7d", "ok", Some(0)),
+        (ANN, "-n shop default", "denied", None),
+        (ROOT, "-n shop 1h", "ok", Some(1)),
+        (ANN, "-n shop 1h --yes", "denied", None),
+        (ANN, "-n shop 1y", "ok", Some(0)),
+    ] {
+        let args: Vec<_> = ["retention", "--token", token].into_iter().chain(line.split(' ')).collect();
+        let printed = text(&server.cli(&args).stderr);
+        assert_eq!(printed.contains("cannot delete in"), outcome == "denied", "{line}: {printed}");
+        let event: Value = serde_json::from_str(&server.process.line()).unwrap();
+        assert_eq!([&event["action"], &event["outcome"]], ["set_retention", outcome], "{line}");
+        assert_eq!(event["details"]["entries"].as_u64(), entries, "{line}");
+        assert_eq!(event["details"]["effective_at"].is_string(), entries == Some(1), "{line}");
+    }
 }

@@ -1,10 +1,12 @@
 //! Expired entries and their bytes are removed, and other entries remain searchable.
 
+use siltstone_access::AllowAllOnLoopback;
 use siltstone_core::{Entry, EntryVector, Incarnation};
 use siltstone_format::command::CommandBody;
 use siltstone_format::manifest::{Manifest, Retention, retention_key};
 use siltstone_metadata_client::local::ProposalFault;
 use siltstone_metadata_client::{MetadataClient, MetadataClientExt};
+use siltstone_proto::v1::{SetRetentionRequest, admin_client::AdminClient};
 use siltstone_query::{ParseOptions, TimeRange, parse};
 use siltstone_search::query::{
     EntryVectorQuery, Order, PatternRank, RowFilter, VectorSource, count, patterns, search,
@@ -12,7 +14,8 @@ use siltstone_search::query::{
 };
 use siltstone_store::list_all;
 use siltstone_store::paths::{PathKind, kind_prefix};
-use siltstone_testkit_system::{TestCluster, TestIndexer};
+use siltstone_testkit_system::{TestCluster, TestIndexer, TestServer};
+use std::sync::Arc;
 
 const HOUR_NS: i64 = 3_600_000_000_000;
 const DAY_NS: i64 = 24 * HOUR_NS;
@@ -163,4 +166,34 @@ async fn interrupted_expiry_is_completed_by_next_process() {
         assert_eq!(counts(&next, "shop").await, days(2), "{fault:?}");
         assert!(is_covered(&cluster.group.manifest(), "shop"), "{fault:?}");
     }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_shorter_retention_deletes_after_a_day_unless_it_is_undone() {
+    let cluster = cluster();
+    let access = Arc::new(AllowAllOnLoopback::for_binds(&[]).unwrap());
+    let server = TestServer::start(cluster.start().await, access).await;
+    write_days(&server.indexer, "shop").await;
+    let set = async |namespace: &str, retention: &str| {
+        let (namespace, retention) = (namespace.to_owned(), retention.to_owned());
+        let request = SetRetentionRequest { namespace, retention, confirm: false };
+        AdminClient::new(server.channel.clone()).set_retention(request).await.unwrap().into_inner()
+    };
+    let after_hours = async |hours: i64| {
+        cluster.clock.advance_ns(hours * HOUR_NS);
+        server.indexer.compact().await;
+        counts(&server.indexer, "shop").await
+    };
+    set("shop", "1y").await;
+    assert_eq!(set("", "25d").await.entries, 0, "the override protects every entry");
+    let removed = set("shop", "").await;
+    assert_eq!((removed.entries, removed.retention.as_str()), (2 * ENTRIES, "365d"));
+    assert_eq!(after_hours(23).await, days(4));
+    assert_eq!(set("shop", "1y").await.pending, None);
+    assert_eq!(after_hours(2).await, days(4));
+
+    let pending = set("shop", "25d").await.pending;
+    assert_eq!(after_hours(23).await, days(4));
+    assert_eq!(set("shop", "25d").await.pending, pending, "a repeat does not restart the delay");
+    assert_eq!(after_hours(1).await, days(2));
 }

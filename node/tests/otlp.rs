@@ -307,6 +307,31 @@ async fn a_request_that_is_forbidden_as_a_whole_is_retried() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn alert_rules_pass_to_a_namespace_that_inherits_the_logs() {
+    use siltstone_proto::v1::{
+        AlertRule, ListAlertRulesRequest, PutAlertRuleRequest, alerts_client::AlertsClient,
+    };
+    let otlp = OtlpServer::start().await;
+    let set_owner = async |uid: &str, previous_logs: Option<&str>| {
+        let previous_logs = previous_logs.map(str::to_owned);
+        let owner = NamespaceOwner { uid: uid.to_owned(), created_at_ms: 0, previous_logs, inherits: false };
+        let value = Some(owner.encode());
+        let body = CommandBody::PutSetting { key: owner_key("shop"), value, expected: None };
+        otlp.group().propose(body).await.unwrap();
+    };
+    set_owner("first", None).await;
+    let (namespace, query) = ("shop".to_owned(), "failed".to_owned());
+    let rule = Some(AlertRule { namespace, name: "failures".to_owned(), query, ..AlertRule::default() });
+    let mut alerts = AlertsClient::new(otlp.channel());
+    alerts.put_alert_rule(by("owner", PutAlertRuleRequest { rule, replace: false })).await.unwrap();
+    for (previous_logs, query) in [(None, "failed"), (Some("shop.before-20260302-040221"), "")] {
+        set_owner("second", previous_logs).await;
+        let listed = alerts.list_alert_rules(by("owner", ListAlertRulesRequest::default())).await.unwrap();
+        assert_eq!(listed.get_ref().rules[0].rule.as_ref().unwrap().query, query);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_recreated_namespace_gets_neither_the_logs_nor_the_backlog_of_its_predecessor() {
     const PREVIOUS: &str = "shop.before-20231114-221000";
     let otlp = OtlpServer::start().await;
@@ -386,6 +411,7 @@ async fn only_a_cluster_administrator_sets_a_retention_outside_the_bounds() {
         let request = siltstone_proto::v1::SetRetentionRequest {
             namespace: "shop".to_owned(),
             retention: retention.to_owned(),
+            confirm: false,
         };
         let code = AdminClient::new(otlp.channel())
             .set_retention(by(token, request))

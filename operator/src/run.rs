@@ -49,9 +49,13 @@ pub struct OperatorArgs {
     /// Omit user and group IDs from pods, because the platform assigns them (OpenShift).
     #[arg(long, env = "SILTSTONE_ASSIGNED_USER_IDS")]
     pub assigned_user_ids: bool,
-    /// Require `delete lognamespaces/entries` for deletes. Default: `update lognamespaces` is sufficient.
+    /// Has no effect: deletes always require `delete lognamespaces/entries`.
     #[arg(long, env = "SILTSTONE_SEPARATE_DELETE_PERMISSION")]
     pub separate_delete_permission: bool,
+    /// Let LogNamespaces shorten retentions. Set it only if an admission policy, such as the chart's,
+    /// requires permission to delete for that.
+    #[arg(long, env = "SILTSTONE_SHORTEN_RETENTION")]
+    pub shorten_retention: bool,
     #[command(subcommand)]
     pub command: Option<OperatorCommand>,
 }
@@ -173,7 +177,7 @@ async fn run_here(args: OperatorArgs, out: &mut (dyn Write + Send)) -> Result<()
             platform: Platform {
                 operator_namespace: namespace.clone(),
                 assigns_user_ids: args.assigned_user_ids,
-                separates_deletes: args.separate_delete_permission,
+                authorizes_shortenings: args.shorten_retention,
             },
             clock: Arc::new(SystemClock),
             namespace: args.watch_namespace.clone(),

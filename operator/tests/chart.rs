@@ -65,6 +65,12 @@ pub(crate) fn check(nodes: &Nodes) -> Result<()> {
     );
     let reach = openshift.split("\n---").find(|object| object.contains("\n  name: siltstone-reach\n"));
     ensure!(reach.is_some_and(|role| role.contains("policy: keep")), "uninstalling removes siltstone-reach");
+    let aggregated =
+        |values: &[&str]| render(values).map(|objects| objects.matches("aggregate-to-edit").count());
+    ensure!(
+        aggregated(&["--set=editMayDelete=true"])? == aggregated(&[])? + 1,
+        "editMayDelete adds no role to edit"
+    );
     let second = render(&["--set=sharedRoles=false,watchNamespace=team"])?;
     let shared = second.lines().find(|line| line.starts_with("  name: siltstone-"));
     ensure!(

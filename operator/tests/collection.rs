@@ -73,7 +73,7 @@ pub(crate) async fn check(quickstart: Quickstart<'_>, server: &Server) -> Result
             ["patch", "searchcluster", CLUSTER, "-n", NAMESPACE, "--type=merge", "--dry-run=server"];
         nodes.kubectl(&[&command[..], &[&user, "-p", &patch]].concat())
     };
-    until("an editor changes other fields", LONG, async || patch(r#"{"retention": "9d"}"#).map(Some)).await?;
+    until("an editor changes other fields", LONG, async || patch(r#"{"paused": true}"#).map(Some)).await?;
     let outcome = patch(r#"{"collector": {"image": "other:1"}}"#).unwrap_or_else(|error| error.to_string());
     ensure!(outcome.contains("requires permission to get pods/log"), "an editor's change: {outcome}");
     Ok(())

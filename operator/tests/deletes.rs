@@ -1,4 +1,4 @@
-//! Permissions to delete, with real RBAC and the chart's `editMayDelete=false`.
+//! Permissions to delete, with real RBAC and the chart's defaults.
 
 use crate::connection::Server;
 use crate::failure::{Context, Result, ensure};
@@ -19,7 +19,6 @@ pub(crate) async fn check(nodes: &Nodes, server: &Server) -> Result<()> {
     let editor_token = somebody(nodes, &client, "editor", NAMESPACE, &[WRITE, ADMINISTER]).await?;
     let eraser_token = somebody(nodes, &client, "eraser", NAMESPACE, &[WRITE, DELETE]).await?;
     let (editor, eraser) = (server.connect(&editor_token).await?, server.connect(&eraser_token).await?);
-    // The operator applies the setting once the metadata group is up.
     until("an editor may not delete", LONG, async || {
         Ok(delete(&editor).await.is_err_and(|status| status.code() == Code::PermissionDenied).then_some(()))
     })

@@ -22,6 +22,7 @@ mod nodes;
 mod oracle;
 mod quickstart;
 mod rest;
+mod retention;
 mod soak;
 mod story;
 mod tunnel;

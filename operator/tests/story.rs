@@ -51,6 +51,9 @@ pub(crate) async fn run(nodes: &Nodes) -> Result<usize> {
     let files = tempfile::tempdir()?;
     let (quickstart, server) = begin(nodes, &mut reporter, files.path()).await?;
 
+    crate::retention::check(quickstart, &server).await?;
+    reporter
+        .report("an editor cannot shorten a retention, and removing a LogNamespace keeps it and the masks");
     crate::indexes::check(nodes, &server).await?;
     reporter.report("a LogIndex and a ClusterLogIndex serve queries, and deleting one drops its index");
     crate::collection::check(quickstart, &server).await?;
@@ -160,7 +163,7 @@ pub(crate) async fn begin<'n>(
 
     let quickstart = Quickstart { nodes, name: CLUSTER };
     let install = Instant::now();
-    quickstart.helm("install", OLD, &["--create-namespace", "--set", "editMayDelete=false"])?;
+    quickstart.helm("install", OLD, &["--create-namespace"])?;
     // Newly created CRDs may not be served yet.
     until("the quickstart is applied", LONG, async || {
         nodes.kubectl(&["apply", "-f", &images::built("quickstart.yaml")]).map(Some)

@@ -11,6 +11,7 @@ WRONG = "wrong-wrong-wrong-wrong"
 
 def test_each_call_logs_one_line_without_tokens_or_deleted_text(tmp_path: Path) -> None:
     admin = {"token": ADMIN, "principal": "admin", "read": ["*"], "write": ["*"], "administer": ["*"]}
+    admin["delete"] = ["*"]
     (tmp_path / "tokens.json").write_text(
         json.dumps([admin, {"token": TEAM, "principal": "team", "read": ["shop"], "write": ["shop"]}])
     )
@@ -90,7 +91,7 @@ def test_each_call_logs_one_line_without_tokens_or_deleted_text(tmp_path: Path) 
     assert (deleted["api"], deleted["namespaces"], deleted["details"]["entries"]) == ("grpc", ["shop"], 1)
     assert (summary[-1], lines[-1]["details"]) == (
         ("admin", "grpc", "set_retention", "ok", "shop"),
-        {"retention": "30y"},
+        {"retention": "30y", "entries": 0},
     )
     assert {line["source"] for line in lines} == {"127.0.0.1"}
     assert not any(secret in log.read_text() for secret in [ADMIN, TEAM, WRONG, "hunter2"])

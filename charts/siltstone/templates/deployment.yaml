@@ -46,9 +46,9 @@ spec:
             {{- if include "siltstone.assignedUserIds" . }}
             - {name: SILTSTONE_ASSIGNED_USER_IDS, value: "true"}
             {{- end }}
-            {{- /* After an upgrade with --reuse-values, the value is unset. */}}
-            {{- if eq (toString .Values.editMayDelete) "false" }}
-            - {name: SILTSTONE_SEPARATE_DELETE_PERMISSION, value: "true"}
+            {{- /* After an upgrade with --reuse-values, admissionPolicy can be unset. */}}
+            {{- if or .Values.editMayDelete (ne (toString .Values.admissionPolicy) "false") }}
+            - {name: SILTSTONE_SHORTEN_RETENTION, value: "true"}
             {{- end }}
             - {name: RUST_LOG, value: {{ .Values.log | quote }}}
             {{- with .Values.env }}

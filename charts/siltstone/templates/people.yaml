@@ -31,12 +31,16 @@ rules:
     verbs: [get, list, watch, create, update, patch, delete, deletecollection]
 {{- end }}
 ---
-# Lets a user delete the log entries of the namespaces in which it is bound.
+# Lets a user delete the log entries, and shorten the retention, of the namespaces in which it is bound.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
   name: siltstone-delete
-  labels: {{- include "siltstone.labels" . | nindent 4 }}
+  labels:
+    {{- include "siltstone.labels" . | nindent 4 }}
+    {{- if and .Values.editMayDelete .Values.peopleRoles }}
+    rbac.authorization.k8s.io/aggregate-to-edit: "true"
+    {{- end }}
 rules:
   - {apiGroups: [siltstone.dev], resources: [lognamespaces/entries], verbs: [delete]}
 ---

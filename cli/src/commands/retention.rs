@@ -3,10 +3,10 @@
 use crate::args::{Output, ServerArgs};
 use crate::client::connect;
 use crate::failure::Failure;
-use crate::output::Screen;
+use crate::output::{Screen, counted, time_text};
 use clap::Args;
-use serde_json::json;
-use siltstone_proto::v1::{GetRetentionRequest, SetRetentionRequest};
+use serde_json::{Value, json};
+use siltstone_proto::v1::{GetRetentionRequest, PendingRetention, SetRetentionRequest, SetRetentionResponse};
 
 /// The value that resets a retention setting.
 const DEFAULT: &str = "default";
@@ -19,13 +19,16 @@ const DEFAULT: &str = "default";
                   siltstone retention -n shop default   reset shop to the default retention"
 )]
 pub(crate) struct RetentionArgs {
-    /// Retention period: a whole number with the unit h, d, w or y (minimum 1h), forever, or default. Older
-    /// entries are deleted immediately. If omitted, the current settings are shown.
+    /// Retention period: a whole number with the unit h, d, w or y (minimum 1h), forever, or default. One
+    /// that deletes stored entries takes effect after a day. If omitted, the current settings are shown.
     #[arg(value_name = "TIME")]
     pub retention: Option<String>,
     /// Apply to this namespace only. Default: all namespaces that have no retention of their own.
     #[arg(long, short, value_name = "NS")]
     pub namespace: Option<String>,
+    /// Apply a shorter retention immediately. This cannot be undone.
+    #[arg(long, short, requires = "retention")]
+    pub yes: bool,
     /// Output format.
     #[arg(long, short, value_enum, default_value_t = Output::Table)]
     pub output: Output,
@@ -50,8 +53,9 @@ async fn show(args: &RetentionArgs, screen: &mut Screen) -> Result<(), Failure> 
         let namespaces: Vec<_> = namespaces
             .iter()
             .map(|namespace| {
-                json!({ "name": namespace.namespace, "retention": namespace.retention,
-                "is_own": namespace.is_own })
+                let record = json!({ "name": namespace.namespace, "retention": namespace.retention,
+                    "is_own": namespace.is_own });
+                with_pending(record, namespace.pending.as_ref())
             })
             .collect();
         if args.output == Output::Csv {
@@ -62,19 +66,39 @@ async fn show(args: &RetentionArgs, screen: &mut Screen) -> Result<(), Failure> 
                 common.into_iter().chain(namespaces),
             );
         }
-        return screen.json(&json!({ "common": response.common, "namespaces": namespaces }));
+        let record = json!({ "common": response.common, "namespaces": namespaces });
+        return screen.json(&with_pending(record, response.common_pending.as_ref()));
     }
     let width =
         namespaces.iter().map(|namespace| namespace.namespace.chars().count()).chain([9]).max().unwrap_or(9);
     screen.line(&format!("{:<width$} {:>9}  {}", "NAMESPACE", "RETENTION", "SET FOR"))?;
     if args.namespace.is_none() {
-        screen.line(&format!("{:<width$} {:>9}  {}", "*", response.common, "all"))?;
+        let pending = pending_text(response.common_pending.as_ref());
+        screen.line(&format!("{:<width$} {:>9}  all{pending}", "*", response.common))?;
     }
     for namespace in namespaces {
         let set_for = if namespace.is_own { "this namespace" } else { "all" };
-        screen.line(&format!("{:<width$} {:>9}  {set_for}", namespace.namespace, namespace.retention))?;
+        let (name, pending) = (&namespace.namespace, pending_text(namespace.pending.as_ref()));
+        screen.line(&format!("{name:<width$} {:>9}  {set_for}{pending}", namespace.retention))?;
     }
     Ok(())
+}
+
+fn effective_at(pending: &PendingRetention) -> String {
+    time_text(pending.effective_at_ms.saturating_mul(1_000_000), 0)
+}
+
+fn pending_text(pending: Option<&PendingRetention>) -> String {
+    pending.map_or_else(String::new, |pending| {
+        format!(" ({} from {})", pending.retention, effective_at(pending))
+    })
+}
+
+fn with_pending(mut record: Value, pending: Option<&PendingRetention>) -> Value {
+    if let Some(pending) = pending {
+        record["pending"] = json!({ "retention": pending.retention, "effective_at": effective_at(pending) });
+    }
+    record
 }
 
 async fn set(args: &RetentionArgs, retention: &str, screen: &mut Screen) -> Result<(), Failure> {
@@ -92,25 +116,49 @@ async fn set(args: &RetentionArgs, retention: &str, screen: &mut Screen) -> Resu
         ));
     }
     let retention = if retention == DEFAULT { String::new() } else { retention.to_owned() };
-    let request = SetRetentionRequest { namespace: namespace.clone(), retention };
-    let response = connect(&args.server).await?.admin().set_retention(request).await?.into_inner();
-    let of = if namespace.is_empty() {
-        "all namespaces without a retention of their own".to_owned()
-    } else {
-        format!("namespace {namespace}")
-    };
-    if args.output.has_records() {
-        return screen
-            .record(args.output, &json!({ "namespace": args.namespace, "retention": response.retention }));
+    let mut admin = connect(&args.server).await?.admin();
+    if !args.yes
+        && retention != "forever"
+        && admin.get_retention(GetRetentionRequest {}).await?.get_ref().delay_ms == 0
+    {
+        return Err(Failure::failed(
+            "this server deletes older entries immediately; upgrade it, or pass --yes to continue",
+        ));
     }
-    screen.note(&match response.retention.as_str() {
-        "forever" => format!("entries in {of} are retained forever"),
-        retention => format!("entries in {of} are retained for {retention}; older entries are being deleted"),
-    });
+    let request = SetRetentionRequest { namespace: namespace.clone(), retention, confirm: args.yes };
+    let response = admin.set_retention(request).await?.into_inner();
+    if args.output.has_records() {
+        if response.entries > 0 {
+            screen.note(&outcome_text(&namespace, &response));
+        }
+        let record = json!({ "namespace": args.namespace, "retention": response.retention });
+        return screen.record(args.output, &with_pending(record, response.pending.as_ref()));
+    }
+    screen.note(&outcome_text(&namespace, &response));
     if response.is_unknown {
         screen.note(&format!(
             "note: there is no namespace {namespace:?} yet; the setting will apply once it has entries"
         ));
     }
     Ok(())
+}
+
+fn outcome_text(namespace: &str, response: &SetRetentionResponse) -> String {
+    let of = match namespace {
+        "" => "all namespaces without a retention of their own".to_owned(),
+        name => format!("namespace {name}"),
+    };
+    let entries = counted(response.entries, "entry", "entries");
+    match (&response.pending, response.retention.as_str()) {
+        (Some(pending), current) => format!(
+            "entries in {of} will be retained for {} from {}, which deletes up to {entries}\n  help: to undo \
+             this before then, set the retention to {}; to delete them now, repeat the command with --yes",
+            pending.retention,
+            effective_at(pending),
+            if response.is_own { current } else { DEFAULT },
+        ),
+        (None, "forever") => format!("entries in {of} are retained forever"),
+        (None, current) if response.entries == 0 => format!("entries in {of} are retained for {current}"),
+        (None, current) => format!("entries in {of} are retained for {current}; deleting up to {entries}"),
+    }
 }

@@ -72,7 +72,7 @@ fn entry(namespace: usize, number: u64) -> LogEntry {
 /// Writes a file with all tokens, and returns its path.
 pub(super) fn write_tokens(directory: &Path) -> PathBuf {
     let mut tokens = vec![json!({"token": ADMIN_TOKEN, "principal": "admin", "read": ["*"], "write": ["*"],
-            "administer": ["*"]})];
+            "administer": ["*"], "delete": ["*"]})];
     tokens.extend(READERS.iter().enumerate().map(|(number, (token, readable))| {
         json!({"token": token, "principal": format!("reader{number}"),
             "read": readable.iter().copied().map(namespace_name).collect::<Vec<_>>()})

@@ -3277,6 +3277,17 @@ pub struct NamespaceRetention {
     /// Whether the namespace overrides the default retention.
     #[prost(bool, tag = "3")]
     pub is_own: bool,
+    #[prost(message, optional, tag = "4")]
+    pub pending: ::core::option::Option<PendingRetention>,
+}
+/// A shorter retention that is not in effect yet. Setting the previous one undoes it.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct PendingRetention {
+    #[prost(string, tag = "1")]
+    pub retention: ::prost::alloc::string::String,
+    /// Milliseconds since the Unix epoch.
+    #[prost(int64, tag = "2")]
+    pub effective_at_ms: i64,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct GetRetentionResponse {
@@ -3285,6 +3296,11 @@ pub struct GetRetentionResponse {
     pub common: ::prost::alloc::string::String,
     #[prost(message, repeated, tag = "2")]
     pub namespaces: ::prost::alloc::vec::Vec<NamespaceRetention>,
+    #[prost(message, optional, tag = "3")]
+    pub common_pending: ::core::option::Option<PendingRetention>,
+    /// How long a shorter retention is delayed. 0 from servers that apply it immediately.
+    #[prost(int64, tag = "4")]
+    pub delay_ms: i64,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct SetRetentionRequest {
@@ -3294,6 +3310,9 @@ pub struct SetRetentionRequest {
     /// 1h to 100y, as a whole number followed by h, d, w or y; or forever. Empty removes the namespace's override, or resets the default to forever.
     #[prost(string, tag = "2")]
     pub retention: ::prost::alloc::string::String,
+    /// Applies a shorter retention immediately, which cannot be undone.
+    #[prost(bool, tag = "3")]
+    pub confirm: bool,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct SetRetentionResponse {
@@ -3303,6 +3322,15 @@ pub struct SetRetentionResponse {
     /// Whether the namespace does not exist yet.
     #[prost(bool, tag = "2")]
     pub is_unknown: bool,
+    /// Set if the request was delayed.
+    #[prost(message, optional, tag = "3")]
+    pub pending: ::core::option::Option<PendingRetention>,
+    /// Whether `retention` is set for the request's namespace. If not, a request with an empty retention undoes `pending`.
+    #[prost(bool, tag = "4")]
+    pub is_own: bool,
+    /// An upper bound on the stored entries that are expired when a shorter retention takes effect.
+    #[prost(uint64, tag = "5")]
+    pub entries: u64,
 }
 /// Identifies a write limit.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -3925,7 +3953,8 @@ pub mod admin_client {
                 .insert(GrpcMethod::new("siltstone.v1.Admin", "GetRetention"));
             self.inner.unary(req, path, codec).await
         }
-        /// Changes the retention. Entries that are already older are removed immediately. Requires permission to administer the affected namespaces.
+        /// Changes the retention, which requires permission to administer the affected namespaces. A shorter one also requires permission to delete in
+        /// them. If it deletes stored entries, it takes effect after a day, or with `confirm` immediately.
         pub async fn set_retention(
             &mut self,
             request: impl tonic::IntoRequest<super::SetRetentionRequest>,
@@ -4266,7 +4295,8 @@ pub mod admin_server {
             tonic::Response<super::GetRetentionResponse>,
             tonic::Status,
         >;
-        /// Changes the retention. Entries that are already older are removed immediately. Requires permission to administer the affected namespaces.
+        /// Changes the retention, which requires permission to administer the affected namespaces. A shorter one also requires permission to delete in
+        /// them. If it deletes stored entries, it takes effect after a day, or with `confirm` immediately.
         async fn set_retention(
             &self,
             request: tonic::Request<super::SetRetentionRequest>,

@@ -27,6 +27,8 @@ pub mod peer {
     pub const PUT_ALERT_RULE_METHOD: &str = "put_alert_rule";
     /// The method with which the operator deletes an alert rule. It takes a `DeleteAlertRuleRequest`.
     pub const DELETE_ALERT_RULE_METHOD: &str = "delete_alert_rule";
+    /// The method with which the operator shortens a retention. It takes a `SetRetentionRequest`.
+    pub const SET_RETENTION_METHOD: &str = "set_retention";
     /// The method that lists rejected writes in a `StatusResponse`. With an empty request, it covers all
     /// indexers.
     pub const REJECTIONS_METHOD: &str = "rejections";

@@ -115,18 +115,13 @@ pub trait Authorizer: Authenticator {
 }
 
 /// Identifies the Kubernetes namespace that owns logs, for providers whose permissions follow reusable names
-/// (NS-3), and reports the cluster's policy for deletes.
+/// (NS-3).
 pub trait NamespaceOwners: Send + Sync {
     /// Whether owners are recorded. Otherwise permissions follow names alone.
     fn are_tracked(&self) -> bool;
 
     /// Whether the logs in `namespace` belong to the Kubernetes namespace with this UID and creation time.
     fn is_owned_by(&self, namespace: &str, uid: &str, created_at_ms: i64) -> bool;
-
-    /// Whether deleting requires its own permission. Otherwise administering a namespace includes it.
-    fn is_delete_separate(&self) -> bool {
-        false
-    }
 }
 
 /// An authenticated caller.

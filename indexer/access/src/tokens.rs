@@ -27,8 +27,8 @@ struct TokenRecord {
     write: BTreeSet<String>,
     #[serde(default)]
     administer: BTreeSet<String>,
-    /// Default: the same as `administer`.
-    delete: Option<BTreeSet<String>>,
+    #[serde(default)]
+    delete: BTreeSet<String>,
 }
 
 /// A shorter token could be guessed by brute force.
@@ -63,7 +63,7 @@ fn scopes_of(json: &[u8]) -> Result<Scopes, String> {
             principal: Principal(principal.clone()),
             read: set_of(read),
             write: set_of(write),
-            delete: set_of(delete.unwrap_or_else(|| administer.clone())),
+            delete: set_of(delete),
             administer: set_of(administer),
         });
         if scopes.insert(blake3::hash(token.as_bytes()), scope).is_some() {

@@ -12,7 +12,7 @@ use super::{cluster_rejections, models, retention};
 use crate::Backend;
 use serde_json::json;
 use siltstone_access::{AccessTarget, Authenticator};
-use siltstone_core::ReadScope;
+use siltstone_core::{Clock, ReadScope};
 use siltstone_format::manifest::Retention;
 use siltstone_metadata_client::MetadataClientExt;
 use siltstone_proto::v1::{self, IndexerStatus, admin_server};
@@ -37,6 +37,7 @@ pub(super) struct AdminService {
     pub(super) authenticator: Arc<dyn Authenticator>,
     pub(super) rejections: RejectionLog,
     pub(super) tls: Option<ServerTls>,
+    pub(super) clock: Arc<dyn Clock>,
 }
 
 impl AdminService {
@@ -185,7 +186,11 @@ impl admin_server::Admin for AdminService {
     ) -> Result<Response<GetRetentionResponse>, Status> {
         let caller = identify(self.authenticator.as_ref(), request.metadata()).await?;
         let reads = self.readable(&caller, &[]).await?;
-        Ok(Response::new(retention::list(&self.backend.views.metadata().manifest(), &reads)))
+        Ok(Response::new(retention::list(
+            &self.backend.views.metadata().manifest(),
+            &reads,
+            self.clock.now_ms(),
+        )))
     }
 
     async fn set_retention(
@@ -197,13 +202,8 @@ impl admin_server::Admin for AdminService {
             || json!({"retention": request.get_ref().retention}),
         );
         let caller = identify(self.authenticator.as_ref(), request.metadata()).await?;
-        let name = &request.get_ref().namespace;
-        let (one, all) = (BTreeSet::from([name.clone()]), name.is_empty());
-        let target = if all { AccessTarget::Everything } else { AccessTarget::Namespaces(&one) };
-        let scope = caller.administer_scope(target).await.map_err(status_of_auth)?;
-        Ok(Response::new(
-            retention::set(self.backend.views.metadata().as_ref(), &scope, request.get_ref()).await?,
-        ))
+        let metadata = self.backend.views.metadata().as_ref();
+        retention::set(metadata, &caller, request.get_ref(), self.clock.now_ms()).await.map(Response::new)
     }
 
     async fn list_write_limits(

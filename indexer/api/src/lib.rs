@@ -258,6 +258,7 @@ async fn serve_here(
             has_destination: alertmanager.is_some(),
         };
         alerts.serve_operator(&backend.cluster);
+        retention::serve_operator(&backend.cluster, backend.views.metadata(), &clock, &auditor);
         let mut alerting = JoinSet::new();
         let grpc = match backend.roles.check(Role::Search) {
             Ok(()) => {
@@ -344,6 +345,7 @@ fn services(
         authenticator: authenticator.clone(),
         rejections: rejections.clone(),
         tls,
+        clock: clock.clone(),
     };
     let costs = CostsService {
         costs: backend.costs.clone(),

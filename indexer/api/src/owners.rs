@@ -19,10 +19,6 @@ impl NamespaceOwners for ManifestOwners {
     fn is_owned_by(&self, namespace: &str, uid: &str, created_at_ms: i64) -> bool {
         self.0.manifest().is_owned_by(namespace, uid, created_at_ms)
     }
-
-    fn is_delete_separate(&self) -> bool {
-        self.0.manifest().is_delete_permission_separate()
-    }
 }
 
 /// Moves entries that are older than their recreated namespace to the previous owner's logs, because a

@@ -30,6 +30,7 @@ mod pod;
 mod reconcile;
 mod rejected_writes;
 mod retention;
+mod retention_plan;
 mod spec_digests;
 mod suspend;
 mod update_status;

@@ -7,9 +7,8 @@ use super::names::{MANAGER, ResourceNames};
 use super::observed::BootstrapMode;
 use super::owners;
 use super::reconcile::Context;
-use super::retention::{
-    self, DesiredSettings, MissingSince, REMOVAL_DELAY, Settings, bounds_of, read, wanted,
-};
+use super::retention::{self, DesiredSettings, Settings, bounds_of, read, wanted};
+use super::retention_plan::{SettingsNotice, WAITING};
 use super::write_limits::{bounded, index_setting};
 use crate::crd::{Condition, LogNamespace, LogNamespaceStatus, SearchCluster};
 use crate::kubernetes_namespace;
@@ -27,26 +26,32 @@ use std::sync::Arc;
 /// How long applied settings are assumed to be current. The CLI can change them.
 const KEPT: SignedDuration = SignedDuration::from_mins(10);
 
+/// The same while a shorter retention waits for an indexer.
+const RETRY: SignedDuration = SignedDuration::from_secs(10);
+
+/// The number of notices among a SearchCluster's warnings. A restore can leave one for every namespace.
+const WARNINGS_MAX: usize = 10;
+
 /// The settings applied to a cluster, and the outcome.
 #[derive(Debug, Default)]
 pub(super) struct AppliedSettings {
     desired: DesiredSettings,
     /// When the group is checked again.
     until: Timestamp,
-    missing_since: MissingSince,
+    notices: Vec<SettingsNotice>,
     /// Why they could not be applied.
     failure: Option<String>,
 }
 
 /// Syncs the group's settings with the SearchCluster and the namespaces that it serves. If nothing changes,
-/// the group is checked every ten minutes.
+/// the group is checked every ten minutes. Returns warnings.
 pub(super) async fn sync_settings(
     cluster: &SearchCluster,
     names: &ResourceNames,
     context: &Context,
     seen: &ClusterObservation,
     failures: &mut Vec<String>,
-) {
+) -> Vec<String> {
     let group = seen.observed.group.as_ref().filter(|group| group.is_live && group.rejection.is_none());
     if let Some(group) = group.filter(|_| seen.observed.start == Some(BootstrapMode::Join)) {
         match desired(cluster, context, seen) {
@@ -58,6 +63,12 @@ pub(super) async fn sync_settings(
         }
     }
     write_statuses(context).await;
+    let applied = context.kept.lock().get(names).and_then(|kept| kept.applied_settings.clone());
+    let notices = applied.as_ref().map_or(&[][..], |applied| &applied.notices);
+    let more = (notices.len() > WARNINGS_MAX).then(|| {
+        format!("{} more retentions or rules differ from their resources", notices.len() - WARNINGS_MAX)
+    });
+    notices.iter().take(WARNINGS_MAX).map(|notice| notice.message.clone()).chain(more).collect()
 }
 
 fn desired(
@@ -90,6 +101,12 @@ fn desired(
     }
     Ok(DesiredSettings {
         invalid_rules,
+        cleared_rules: log_namespaces
+            .iter()
+            .filter(|namespace| namespace.spec.ingest_rules.as_ref().is_some_and(Vec::is_empty))
+            .filter_map(|namespace| namespace.namespace())
+            .collect(),
+        are_shortenings_authorized: context.platform.authorizes_shortenings,
         supports_rules: supports(StorageVersion::V3),
         has_index_limits: index_limits.is_some(),
         settings: wanted(cluster, &log_namespaces)?
@@ -103,7 +120,7 @@ fn desired(
                 }
             })
             .chain(rules)
-            .chain(context.platform.separates_deletes.then(|| (SEPARATE_DELETE_KEY.to_owned(), vec![1])))
+            .chain([(SEPARATE_DELETE_KEY.to_owned(), vec![1])])
             .collect(),
         namespaces: namespaces
             .iter()
@@ -142,18 +159,21 @@ async fn apply(
     if known.until > now && known.desired == desired && known.failure.is_none() {
         return None;
     }
-    let mut missing_since = known.missing_since.clone();
     let applied = async {
         if desired.tracks_owners {
             owners::apply(&seen.members, client, &desired).await?;
         }
-        retention::apply(&seen.members, client, &desired, &mut missing_since, now).await
+        retention::apply(&seen.members, context, names, &desired).await
     };
-    let failure =
-        applied.await.err().map(|error| format!("failed to set retention, limits and rules: {error}"));
-    let removals = missing_since.values().map(|since| since.saturating_add(REMOVAL_DELAY));
-    let until = removals.chain([now.saturating_add(KEPT)]).flatten().min().unwrap_or(now);
-    let applied = AppliedSettings { desired, until, missing_since, failure: failure.clone() };
+    let (notices, failure) = match applied.await {
+        Ok(notices) => (notices, None),
+        Err(error) => {
+            (known.notices.clone(), Some(format!("failed to set retention, limits and rules: {error}")))
+        }
+    };
+    let is_waiting = notices.iter().any(|notice| notice.reason == WAITING);
+    let until = now.saturating_add(if is_waiting { RETRY } else { KEPT }).unwrap_or(now);
+    let applied = AppliedSettings { desired, until, notices, failure: failure.clone() };
     context.kept.lock().entry(names.clone()).or_default().applied_settings = Some(Arc::new(applied));
     failure
 }
@@ -234,6 +254,8 @@ fn condition_of(
         let message = format!("{} may ignore ingest rules until it has storage version 3", title(cluster));
         return condition(false, "Waiting", message);
     }
+    let notices = serving().flat_map(|(_, applied)| applied.iter().flat_map(|applied| &applied.notices));
+    let notices: Vec<_> = notices.filter(|notice| notice.namespace == name).collect();
     let requested = namespace.spec.retention.as_deref().and_then(|text| read(text).ok());
     let bounded = serving().find_map(|(cluster, _)| {
         let (requested, allowed) = (requested?, bounds_of(cluster).ok()?.clamp(requested?));
@@ -241,11 +263,14 @@ fn condition_of(
         (allowed != requested)
             .then(|| format!("{} applies its {bound} retention of {allowed} instead", title(cluster)))
     });
-    condition(
-        true,
-        if bounded.is_some() { "RetentionBounded" } else { "Applied" },
-        bounded.unwrap_or_default(),
-    )
+    let is_waiting = notices.iter().any(|notice| notice.reason == WAITING);
+    let reason = match notices.first() {
+        _ if is_waiting => WAITING,
+        _ if bounded.is_some() => "RetentionBounded",
+        notice => notice.map_or("Applied", |notice| notice.reason),
+    };
+    let messages = bounded.into_iter().chain(notices.iter().map(|notice| notice.message.clone()));
+    condition(!is_waiting, reason, messages.collect::<Vec<_>>().join("; "))
 }
 
 async fn write_statuses(context: &Context) {

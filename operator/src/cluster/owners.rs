@@ -3,12 +3,13 @@
 //!
 //! Not handled here: denying access, which the indexers do even while no operator is running.
 
-use super::retention::{DesiredSettings, NOTED, SettingsError, is_current};
+use super::retention::{DesiredSettings, SettingsError, is_current};
 use jiff::Timestamp;
 use kube::Client;
 use siltstone_access::kubernetes::KubernetesNamespace;
 use siltstone_format::manifest::{
-    NamespaceOwner, OWNER_KEY_PREFIX, PREVIOUS_LOGS_INFIX, owner_key, retention_key,
+    NamespaceOwner, OPERATOR_MARKER_PREFIX, OWNER_KEY_PREFIX, PREVIOUS_LOGS_INFIX, RuleSource, owner_key,
+    retention_key,
 };
 use siltstone_metadata_client::admin::{GroupAdmin, Setting};
 use std::collections::BTreeMap;
@@ -117,6 +118,10 @@ pub(super) async fn apply(
     Ok(())
 }
 
+async fn exists(group: &GroupAdmin, key: &str) -> Result<bool, SettingsError> {
+    Ok(group.settings(key).await?.iter().any(|setting| setting.key == key))
+}
+
 /// The record is written last, because it grants access.
 async fn replace(
     group: &GroupAdmin,
@@ -137,11 +142,17 @@ async fn replace(
         // The renamed logs have a copy of the retention. The previous owner's must not expire the new owner's
         // logs, but one that was set manually for a name without an owner stays.
         let key = retention_key(Some(name));
-        let marker = format!("{NOTED}{key}");
-        if is_recreated || group.settings(&marker).await?.iter().any(|setting| setting.key == marker) {
+        let marker = format!("{OPERATOR_MARKER_PREFIX}{key}");
+        if is_recreated || exists(group, &marker).await? {
             group.put_setting(&key, None).await?;
             group.put_setting(&marker, None).await?;
         }
+    }
+    // With the new owner's UID in their marker, the previous owner's rules count as removed, not as
+    // inherited.
+    let marker = format!("{OPERATOR_MARKER_PREFIX}{}", RuleSource::Resource.key(name));
+    if owner.previous_logs.is_some() && exists(group, &marker).await? {
+        group.put_setting(&marker, Some(owner.uid.clone().into_bytes())).await?;
     }
     Ok(group.put_setting(&owner_key(name), Some(owner.encode())).await?)
 }

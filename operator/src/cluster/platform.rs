@@ -15,8 +15,8 @@ pub(crate) struct Platform {
     pub(crate) operator_namespace: String,
     /// Whether an admission controller assigns user IDs and rejects others, as on OpenShift.
     pub(crate) assigns_user_ids: bool,
-    /// Whether deleting entries requires its own RBAC permission.
-    pub(crate) separates_deletes: bool,
+    /// Whether Kubernetes lets only users who may delete shorten the retention of a LogNamespace.
+    pub(crate) authorizes_shortenings: bool,
 }
 
 impl Platform {

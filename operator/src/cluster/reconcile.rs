@@ -245,7 +245,7 @@ pub(crate) async fn reconcile(
     if !cluster.spec.is_paused() {
         write_parts(&cluster, &names, &context, &seen, &mut failures).await;
     }
-    sync_settings(&cluster, &names, &context, &seen, &mut failures).await;
+    let settings_warnings = sync_settings(&cluster, &names, &context, &seen, &mut failures).await;
     let wanted = wanted(&cluster, &image);
     let suspended = suspended_step(&cluster.spec);
     let is_active = suspended.is_none();
@@ -295,6 +295,7 @@ pub(crate) async fn reconcile(
         collectors: super::collector::summary(&context.watched, &names, context.now(), &mut warnings),
         ..status(&cluster, &outcome, context.now())
     };
+    warnings.extend(settings_warnings);
     let mut status = with_warnings(status, warnings);
     if matches!(step, ReconcileStep::Rest) {
         super::rejected_writes::report(&context, &names, &mut status.message).await;

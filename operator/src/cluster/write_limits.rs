@@ -2,12 +2,12 @@
 //! resources are owned by their namespace, so they never replace those of the SearchCluster.
 
 use super::amounts::bytes_of;
-use super::retention::{NOTED, Settings};
+use super::retention::Settings;
 use crate::crd::{LogNamespace, NamespaceWriteLimits, SearchCluster, WritePolicy, WriteRateLimit};
 use kube::ResourceExt;
 use siltstone_format::manifest::{
-    DEFAULT_INDEX, LimitLevel, LimitOwner, LimitPolicy, LimitTarget, OWNED_INDEXES_MAX, SETTING_KEY_LEN_MAX,
-    WriteLimit,
+    DEFAULT_INDEX, LimitLevel, LimitOwner, LimitPolicy, LimitTarget, OPERATOR_MARKER_PREFIX,
+    OWNED_INDEXES_MAX, SETTING_KEY_LEN_MAX, WriteLimit,
 };
 use std::collections::BTreeMap;
 use std::num::NonZeroU64;
@@ -113,7 +113,8 @@ fn of_namespace(name: &str, owner: LimitOwner, limits: &NamespaceWriteLimits) ->
 /// which would block the settings of all other namespaces.
 fn setting(target: &LimitTarget, limit: WriteLimit) -> Option<(String, Vec<u8>)> {
     let key = target.key();
-    (target.check().is_ok() && NOTED.len() + key.len() <= SETTING_KEY_LEN_MAX).then(|| (key, limit.encode()))
+    (target.check().is_ok() && OPERATOR_MARKER_PREFIX.len() + key.len() <= SETTING_KEY_LEN_MAX)
+        .then(|| (key, limit.encode()))
 }
 
 fn rate_of(limit: &WriteRateLimit) -> WriteLimit {
@@ -154,7 +155,7 @@ mod tests {
         let limit = WriteRateLimit { entries_per_second: Some(10), ..WriteRateLimit::default() };
         let keys = (200..=253)
             .filter_map(|len| index_setting(Some("shop"), &"x".repeat(len), &limit))
-            .map(|(key, _)| format!("{NOTED}{key}"));
+            .map(|(key, _)| format!("{OPERATOR_MARKER_PREFIX}{key}"));
         assert_eq!(keys.map(|key| key.len()).max(), Some(SETTING_KEY_LEN_MAX));
 
         let many = |namespace: Option<&str>| -> Settings {

@@ -28,7 +28,8 @@ use serde::{Deserialize, Serialize};
 )]
 #[serde(rename_all = "camelCase")]
 pub struct LogNamespaceSpec {
-    /// How long log entries are retained, such as 36h, 30d, 2w, 1y or forever. Older entries are deleted.
+    /// How long log entries are retained, such as 36h, 30d, 2w, 1y or forever. Adding or shortening it
+    /// requires permission to delete, and deletes older entries after a day. Removing it keeps the retention.
     /// Default: the SearchCluster's retention.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 10))]
@@ -39,7 +40,7 @@ pub struct LogNamespaceSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub write_limits: Option<NamespaceWriteLimits>,
     /// Rules that drop, sample or mask entries before they are stored. While one is invalid, the previous
-    /// rules stay in effect. Default: none.
+    /// rules stay in effect. Removing the field keeps the masks; an empty list removes them. Default: none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 32))]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["name".to_owned()]))]

@@ -35,8 +35,8 @@ pub struct NamespaceSettings {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 10), regex(pattern = RETENTION_PATTERN))]
     pub min_retention: Option<String>,
-    /// Longest retention that a namespace may choose, such as 1y. Lowering it deletes older entries. Default:
-    /// forever.
+    /// Longest retention that a namespace may choose, such as 1y. Lowering it deletes older entries after a
+    /// day. Default: forever.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 10), regex(pattern = RETENTION_PATTERN))]
     pub max_retention: Option<String>,

@@ -84,7 +84,8 @@ pub struct SearchClusterSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub gpu_pool: Option<GpuPool>,
     /// How long log entries are retained, such as 36h, 30d, 2w, 1y or forever. A LogNamespace overrides this
-    /// for its namespace. Default: forever.
+    /// for its namespace. Adding or shortening it requires permission to delete, and deletes older entries
+    /// after a day. Default: forever.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 10))]
     #[x_kube(validation = Rule::new("self.matches('^([1-9][0-9]*[hdwy]|forever)$')").message("must be a whole number followed by h, d, w or y, such as 30d, or forever"))]

@@ -143,8 +143,11 @@ impl Soak<'_> {
         ensure!(self.metrics()?.contains("\"shop\""), "by default, metrics have the names of namespaces");
         // The oracle's entries are older than the default retention below.
         for namespace in ["oracle-1", "oracle-2"] {
-            let request =
-                SetRetentionRequest { namespace: namespace.to_owned(), retention: "forever".to_owned() };
+            let request = SetRetentionRequest {
+                namespace: namespace.to_owned(),
+                retention: "forever".to_owned(),
+                confirm: false,
+            };
             let set = async || {
                 Ok(Some(self.server.connect(&token).await?.admin().set_retention(request.clone()).await?))
             };
@@ -223,6 +226,7 @@ impl Soak<'_> {
                 .set_retention(SetRetentionRequest {
                     namespace: namespace.to_owned(),
                     retention: "1h".to_owned(),
+                    confirm: false,
                 })
                 .await;
             ensure!(

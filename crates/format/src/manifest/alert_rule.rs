@@ -49,7 +49,8 @@ pub struct ActiveAlert {
 pub struct AlertRecord {
     /// What it evaluates.
     pub definition: AlertDefinition,
-    /// The UID of the Kubernetes namespace that it was defined for, if known (NS-3).
+    /// The UID of the Kubernetes namespace that it was defined for, if known (NS-3). It is empty once that
+    /// namespace is known to have no heir.
     pub owner: Option<String>,
     /// By the hash of their labels, which come from logs and must not outlive a delete.
     pub active: BTreeMap<u64, ActiveAlert>,

@@ -25,6 +25,7 @@ mod recent_requests;
 mod records;
 mod restore;
 mod retention;
+mod retention_schedule;
 mod retired;
 mod segment;
 mod setting;
@@ -71,9 +72,12 @@ pub use retention::{
     RETENTION_BOUND_KEYS, RETENTION_HOURS_MAX, RETENTION_KEY_PREFIX, Retention, RetentionBounds,
     RetentionError, RetentionSetting, retention_key,
 };
+pub use retention_schedule::{PendingRetention, RETENTION_DELAY_MS, RetentionSchedule};
 pub use retired::{RetiredBatch, RetiredBatches};
 pub use segment::{ChunkList, ChunkListError, SegmentRecord};
-pub use setting::{SETTING_KEY_LEN_MAX, SETTING_VALUE_LEN_MAX, SETTINGS_MAX, SettingRecord};
+pub use setting::{
+    OPERATOR_MARKER_PREFIX, SETTING_KEY_LEN_MAX, SETTING_VALUE_LEN_MAX, SETTINGS_MAX, SettingRecord,
+};
 pub use small_map::SmallMap;
 pub use storage_version::StorageVersion;
 pub use vectors::{ModelRecord, ModelState, VectorSetRecord};

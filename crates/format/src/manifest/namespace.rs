@@ -73,6 +73,16 @@ impl NamespaceManifest {
         self.totals.rows.saturating_sub(self.deleted.rows())
     }
 
+    /// An upper bound on the visible rows that are older than a timestamp: those of every chunk that has one.
+    #[must_use]
+    pub fn rows_before_max(&self, before_ns: i64) -> u64 {
+        let unsealed = self.chunks.iter().map(|(&id, chunk)| chunk.sealed(id));
+        let chunks = unsealed.chain(self.sealed_chunks().map(|(_, chunk)| chunk));
+        let rows =
+            chunks.filter(|chunk| chunk.timestamp_min_ns < before_ns).map(|chunk| u64::from(chunk.rows));
+        rows.sum::<u64>().min(self.visible_rows())
+    }
+
     /// Chunks that can be sealed now.
     pub fn closed_chunks(&self) -> impl Iterator<Item = (ChunkId, &Arc<ChunkRecord>)> {
         self.chunks

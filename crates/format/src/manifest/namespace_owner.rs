@@ -12,8 +12,8 @@ use serde::{Deserialize, Serialize};
 /// namespaces have an owner, and enables the checks.
 pub const OWNER_KEY_PREFIX: &str = "owner/";
 
-/// If this setting exists, administering a namespace through RBAC does not include deleting in it. Its value
-/// is ignored.
+/// Unless this setting exists, indexers before storage version 4 let a namespace's administrators delete in
+/// it. Its value is ignored.
 pub const SEPARATE_DELETE_KEY: &str = "separate-delete-permission";
 
 /// Follows the name in that of a previous owner's logs. No Kubernetes namespace has a dot, so only
@@ -70,16 +70,20 @@ impl Manifest {
         self.settings.contains_key(OWNER_KEY_PREFIX)
     }
 
-    /// Whether [`SEPARATE_DELETE_KEY`] is set.
-    #[must_use]
-    pub fn is_delete_permission_separate(&self) -> bool {
-        self.settings.contains_key(SEPARATE_DELETE_KEY)
-    }
-
     /// Returns the recorded owner of a namespace.
     #[must_use]
     pub fn owner_of(&self, namespace: &str) -> Option<Result<NamespaceOwner, EnvelopeError>> {
         self.settings.get(owner_key(namespace).as_str()).map(|setting| NamespaceOwner::decode(&setting.value))
+    }
+
+    /// Whether something that was defined for the Kubernetes namespace `uid` belongs to the current owner of
+    /// the name. That includes a successor that took over the logs without a rename, as after a restore into
+    /// another Kubernetes cluster.
+    #[must_use]
+    pub fn is_owner_or_heir_of(&self, namespace: &str, uid: &str) -> bool {
+        self.owner_of(namespace).is_some_and(|owner| {
+            owner.is_ok_and(|owner| owner.uid == uid || !uid.is_empty() && owner.previous_logs.is_none())
+        })
     }
 
     /// Whether the logs in `namespace` belong to the Kubernetes namespace with this UID and creation time.
@@ -145,6 +149,23 @@ mod tests {
             assert_eq!((owned("new"), owned("other")), ([true, inherits, false], [false; 3]));
         }
         assert!(!with_logs_since_1000(Some(b"?".to_vec())).is_owned_by("shop", "new", 0));
+    }
+
+    #[test]
+    fn only_a_successor_that_kept_the_logs_is_an_heir() {
+        for (previous_logs, expected) in [(None, [true, true, false]), (Some(PREVIOUS), [true, false, false])]
+        {
+            let previous_logs = previous_logs.map(str::to_owned);
+            let owner = NamespaceOwner {
+                uid: "new".to_owned(),
+                created_at_ms: 2_000,
+                previous_logs,
+                inherits: false,
+            };
+            let manifest = with_logs_since_1000(Some(owner.encode()));
+            assert_eq!(["new", "old", ""].map(|uid| manifest.is_owner_or_heir_of("shop", uid)), expected);
+        }
+        assert!(!with_logs_since_1000(None).is_owner_or_heir_of("shop", "old"));
     }
 
     #[test]

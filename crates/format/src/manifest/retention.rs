@@ -4,7 +4,7 @@
 //!
 //! Not handled here: removing expired entries (`siltstone-jobs`, `expire`).
 
-use super::{Manifest, SettingRecord};
+use super::{Manifest, RetentionSchedule, SettingRecord};
 use crate::envelope::{EnvelopeError, EnvelopeKind};
 use siltstone_core::{CommitIndex, ErrorKind};
 use std::cmp::Ordering;
@@ -22,7 +22,7 @@ pub const RETENTION_BOUND_KEYS: [&str; 2] = ["retention-bound/min", "retention-b
 /// The longest finite retention: 100 years. 64-bit nanoseconds cover about 300.
 pub const RETENTION_HOURS_MAX: u32 = 876_000;
 
-const RECORD: EnvelopeKind = EnvelopeKind { what: "retention", magic: *b"SLrt", version: 1 };
+pub(super) const RECORD: EnvelopeKind = EnvelopeKind { what: "retention", magic: *b"SLrt", version: 1 };
 
 const HOUR_NS: i64 = 3_600_000_000_000;
 
@@ -207,15 +207,13 @@ pub struct RetentionSetting<'a> {
     pub namespace: Option<&'a str>,
     /// The log position of its last change, for compare-and-swap.
     pub changed_at: CommitIndex,
-    /// The decoded value. Decoding may fail if a newer version wrote it.
-    pub retention: Result<Retention, EnvelopeError>,
 }
 
 impl<'a> RetentionSetting<'a> {
     fn of(setting: &'a SettingRecord) -> Option<Self> {
         let name = setting.key.strip_prefix(RETENTION_KEY_PREFIX)?;
         let namespace = (!name.is_empty()).then_some(name);
-        Some(Self { namespace, changed_at: setting.changed_at, retention: Retention::decode(&setting.value) })
+        Some(Self { namespace, changed_at: setting.changed_at })
     }
 }
 
@@ -240,12 +238,23 @@ impl Manifest {
         RetentionBounds { min, max }
     }
 
-    /// The effective retention of a namespace: its own, otherwise the default, otherwise forever. A setting
-    /// that cannot be decoded means forever.
+    /// The setting of a namespace or, for `None`, of the default.
+    #[must_use]
+    pub fn retention_schedule(&self, namespace: Option<&str>) -> RetentionSchedule {
+        let setting = self.settings.get(retention_key(namespace).as_str());
+        RetentionSchedule::of(setting.map(|setting| setting.value.as_slice()))
+    }
+
+    /// The retention of a namespace at a time: its own, otherwise the default, otherwise forever.
+    #[must_use]
+    pub fn retention_at(&self, namespace: &str, now_ms: i64) -> Retention {
+        self.retention_schedule(Some(namespace)).effective_at(self.retention_schedule(None), now_ms)
+    }
+
+    /// The retention of a namespace at the state time.
     #[must_use]
     pub fn retention_of(&self, namespace: &str) -> Retention {
-        let setting = self.retention_setting(Some(namespace)).or_else(|| self.retention_setting(None));
-        setting.and_then(|setting| setting.retention.ok()).unwrap_or(Retention::Forever)
+        self.retention_at(namespace, self.state_time_ms)
     }
 }
 

@@ -12,6 +12,9 @@ pub const SETTING_VALUE_LEN_MAX: usize = 16 << 10;
 /// settings should be small.
 pub const SETTINGS_MAX: usize = 65_536;
 
+/// The operator marks each setting that it manages with another, whose key has this prefix.
+pub const OPERATOR_MARKER_PREFIX: &str = "kubernetes/";
+
 /// A setting.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct SettingRecord {

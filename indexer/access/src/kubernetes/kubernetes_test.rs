@@ -341,24 +341,9 @@ async fn a_denial_with_an_error_is_reported_and_cached_only_for_seconds() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn administering_includes_deleting_unless_the_cluster_separates_them() {
-    struct Policy(bool);
-    impl NamespaceOwners for Policy {
-        fn are_tracked(&self) -> bool {
-            false
-        }
-        fn is_owned_by(&self, _: &str, _: &str, _: i64) -> bool {
-            false
-        }
-        fn is_delete_separate(&self) -> bool {
-            self.0
-        }
-    }
-    for (is_separate, user, may_delete) in
-        [(false, "editor", true), (false, "eraser", true), (true, "editor", false), (true, "eraser", true)]
-    {
+async fn administering_does_not_include_deleting() {
+    for (user, may_delete) in [("editor", false), ("eraser", true)] {
         let (_, access) = access(true);
-        access.use_owners(&(Arc::new(Policy(is_separate)) as Arc<dyn NamespaceOwners>));
         let token = format!("made-for-siltstone:{user}");
         let deletes = scope(&access, &token, Permission::Delete, &["shop", "bank"]).await.unwrap();
         assert_eq!([deletes.contains("shop"), deletes.contains("bank")], [may_delete, false], "{user}");

@@ -6,7 +6,7 @@
 //! | read | `get pods/log` in the Kubernetes namespace with the same name |
 //! | write | `create lognamespaces/entries` (group `siltstone.dev`) in that namespace |
 //! | administer | `update lognamespaces` in that namespace |
-//! | delete | `delete lognamespaces/entries` there or, unless the cluster separates them, administer |
+//! | delete | `delete lognamespaces/entries` in that namespace |
 //!
 //! A cluster-wide RBAC permission applies to all log namespaces, including those that do not exist in
 //! Kubernetes. A permission in one Kubernetes namespace applies only to the logs that it owns, once the
@@ -157,18 +157,6 @@ impl Directory {
 
     /// Whether a user has a permission in a namespace, or cluster-wide if `namespace` is "".
     async fn may(
-        &self,
-        user: &Arc<KnownUser>,
-        permission: Permission,
-        namespace: &str,
-    ) -> Result<bool, AuthError> {
-        let is_implied = permission == Permission::Delete
-            && !self.owners.get().is_some_and(|owners| owners.is_delete_separate())
-            && self.is_granted(user, Permission::Administer, namespace).await?;
-        Ok(is_implied || self.is_granted(user, permission, namespace).await?)
-    }
-
-    async fn is_granted(
         &self,
         user: &Arc<KnownUser>,
         permission: Permission,

@@ -249,12 +249,15 @@ impl Scheduler {
         window: &RuleWindow<'_>,
         record: &mut AlertRecord,
     ) -> Result<Vec<(u64, PostedAlert)>, AlertError> {
-        let owner = owner_of(&self.metadata.manifest(), &window.rule.namespace);
-        if record.owner.is_some() && record.owner != owner {
+        let (manifest, namespace) = (self.metadata.manifest(), &window.rule.namespace);
+        if let Some(uid) = record.owner.as_mut().filter(|uid| !manifest.is_owner_or_heir_of(namespace, uid)) {
+            // Otherwise a later heir of the current owner would get this rule.
+            uid.clear();
             record.active.clear();
             return Err(AlertError::FormerOwner);
         }
-        record.owner = owner;
+        record.owner = owner_of(&manifest, namespace);
+        drop(manifest);
         let mut found = window.evaluate(&record.active).await?;
         (record.active, record.error) = (found.active, found.warning.unwrap_or_default());
         found.rows.retain(|row, _| record.active[row].is_firing);

@@ -218,7 +218,7 @@ impl alerts_server::Alerts for AlertsService {
         let rules = rules.into_iter().filter(|rule| scope.may_read(rule.0));
         let rules = rules.map(|(namespace, name, setting)| {
             let mut record = record_of(setting);
-            if record.owner.is_some() && record.owner != owner_of(&manifest, namespace) {
+            if record.owner.as_ref().is_some_and(|uid| !manifest.is_owner_or_heir_of(namespace, uid)) {
                 record = AlertRecord { error: AlertError::FormerOwner.to_string(), ..AlertRecord::default() };
             }
             self.status(namespace, name, record)

@@ -4,13 +4,16 @@ use super::AuditLevel;
 use crate::meter::LOKI_PUSH;
 use axum::http::Method;
 
-const GRPC_DELETES: [&str; 3] = [
+pub(crate) const SET_RETENTION_PATH: &str = "/siltstone.v1.Admin/SetRetention";
+
+const GRPC_DELETES: [&str; 4] = [
     "/siltstone.v1.Admin/DeleteDamaged",
     "/siltstone.v1.Admin/DeleteEntries",
     "/siltstone.v1.Admin/RemoveNamespace",
+    SET_RETENTION_PATH,
 ];
 
-/// Whether a call deletes entries. Unlike [`Action::of`], it does not allocate.
+/// Whether a call can delete entries. Unlike [`Action::of`], it does not allocate.
 pub(super) fn is_delete(method: &Method, path: &str) -> bool {
     GRPC_DELETES.contains(&path)
         || (path == "/loki/api/v1/delete" && matches!(*method, Method::POST | Method::PUT))

@@ -29,7 +29,7 @@ const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
 /// from [`Self::Changes`] on.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
 pub enum AuditLevel {
-    /// Only deletes, permitted or not. It applies if no audit log is configured.
+    /// Only deletes and changes of retention, permitted or not. It applies if no audit log is configured.
     Deletes,
     /// Also changes of settings, and sign-ins.
     Changes,

@@ -5,8 +5,8 @@
 //! line is written when the response starts, so that an export or a tail is on record before its first entry
 //! is sent. The JSON API and MCP are recorded through the gRPC calls that they make.
 //!
-//! Not handled here: the peer port and the metadata group, whose callers have certificates instead of user
-//! names.
+//! Not handled here: the metadata group and the peer port, whose callers have certificates instead of user
+//! names. The exception is a retention that the operator shortens.
 
 mod action;
 mod event;
@@ -16,10 +16,12 @@ mod sink;
 #[cfg(test)]
 mod audit_test;
 
+pub(super) use action::SET_RETENTION_PATH;
 pub use log::{AuditConfig, AuditCounts, AuditError, AuditLevel, AuditLog};
 
 use crate::meter::code_of;
 use axum::extract::{Request, State};
+use axum::http::Uri;
 use axum::middleware::Next;
 use axum::response::Response;
 use event::AuditEvent;
@@ -63,6 +65,18 @@ pub(super) async fn record(State(auditor): State<Auditor>, request: Request, nex
     pending.code = code_of(&response);
     drop(pending);
     response
+}
+
+/// Records a completed call of the operator like one of the gRPC method at `path`. `notes` adds to its event.
+pub(super) fn record_operator(auditor: &Auditor, path: &'static str, notes: impl FnOnce()) {
+    let Some((log, clock)) = auditor else { return };
+    let mut request = Request::default();
+    *request.uri_mut() = Uri::from_static(path);
+    let mut event = AuditEvent::of(&request, clock.now_ms());
+    (event.caller, event.action.api) = (Some(Ok(("operator".to_owned(), "certificate"))), "kubernetes");
+    let event = Arc::new(Mutex::new(event));
+    CURRENT.sync_scope(event.clone(), notes);
+    log.record(&event.lock(), Code::Ok);
 }
 
 fn note(change: impl FnOnce(&mut AuditEvent)) {

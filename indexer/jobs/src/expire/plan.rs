@@ -25,7 +25,7 @@ impl Cutoff {
     /// Returns the cutoff of a namespace at `now_ms`, or `None` if its retention is unlimited.
     #[must_use]
     pub fn of(manifest: &Manifest, namespace: &NamespaceManifest, now_ms: i64) -> Option<Self> {
-        let keep_ns = manifest.retention_of(&namespace.name).ns()?;
+        let keep_ns = manifest.retention_at(&namespace.name, now_ms).ns()?;
         let step_ns = keep_ns / STEPS;
         let changed_at = |setting: Option<RetentionSetting<'_>>| {
             setting.map_or(CommitIndex(0), |setting| setting.changed_at)

@@ -39,6 +39,8 @@ pub enum PeerMethod {
     PutAlertRule,
     /// Deletes an alert rule. Called by the operator.
     DeleteAlertRule,
+    /// Shortens a retention. Called by the operator.
+    SetRetention,
     /// Succeeds if the peer evaluates alert rules.
     EvaluatesAlerts,
     /// Lists rejected writes. Called by members and by the operator.
@@ -75,6 +77,7 @@ impl PeerMethod {
             Self::DropIndex => siltstone_proto::peer::DROP_INDEX_METHOD,
             Self::PutAlertRule => siltstone_proto::peer::PUT_ALERT_RULE_METHOD,
             Self::DeleteAlertRule => siltstone_proto::peer::DELETE_ALERT_RULE_METHOD,
+            Self::SetRetention => siltstone_proto::peer::SET_RETENTION_METHOD,
             Self::EvaluatesAlerts => "evaluates_alerts",
             Self::Rejections => siltstone_proto::peer::REJECTIONS_METHOD,
             Self::EmbedProgress => "embed_progress",

@@ -73,6 +73,7 @@ impl peer_server::Peer for PeerService {
             PeerMethod::DropIndex,
             PeerMethod::PutAlertRule,
             PeerMethod::DeleteAlertRule,
+            PeerMethod::SetRetention,
             PeerMethod::Rejections,
         ];
         let is_of_member = !of_operator.map(PeerMethod::as_str).contains(&method.as_str());
