@@ -3121,7 +3121,7 @@ spec:
                       nullable: true
                       type: string
                     regex:
-                      description: "Regular expression whose matches Mask replaces, or their groups if it has any."
+                      description: "Regular expression whose matches Mask replaces, or their groups if the rest is fixed text."
                       maxLength: 2048
                       nullable: true
                       type: string

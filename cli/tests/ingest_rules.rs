@@ -3,6 +3,7 @@
 use crate::support::indexers::Indexers;
 use crate::support::{SILTSTONE, Server, cli_with, command, dev, post, settle, text, wait_until};
 use serde_json::{Value, json};
+use siltstone_format::manifest::StorageVersion;
 use siltstone_loggen::{Config, Generator};
 use siltstone_testkit::{all_real_lines, write_ndjson};
 use std::collections::BTreeSet;
@@ -58,7 +59,8 @@ fn a_rule_selects_what_a_search_finds() {
 async fn rules_apply_to_every_api_on_every_indexer() {
     const SECRET: &str = "zq7kw3vx9@example.org";
     let indexers = Indexers::start(2, &[]);
-    wait_until("all indexers support rules", || indexers[0].metrics().contains("indexer_storage_version 3"));
+    let newest = format!("indexer_storage_version {}", StorageVersion::NEWEST.number());
+    wait_until("all indexers support rules", || indexers[0].metrics().contains(&newest));
     create(&indexers[0], "shop", &["people", "--mask", "email"]);
     create(&indexers[0], "shop", &["probes", "healthz", "--drop"]);
     let mut sent = 0;
@@ -132,6 +134,54 @@ async fn a_masked_value_is_in_no_file_and_no_log() {
         |word: &str| command("grep").args(["-rqa", word]).arg(dir.path()).status().unwrap().success();
     assert!(["bdmrtuncslio", "request_malformed", "id_too_long"].into_iter().all(is_stored));
     assert!(!is_stored("zqkwvxjyhgfp"));
+}
+
+#[test]
+fn a_rule_without_effect_reports_the_reason() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = Server::start(&dir.path().join("data"), &[]);
+    let printed = |args: &[&str]| {
+        let output = server.cli(&[&["ingest-rule"], args].concat());
+        text(&[output.stdout, output.stderr].concat())
+    };
+    let import = |lines: &str| {
+        let output = cli_with(&["import", "-n", "eu/shop", "-"], Some(server.grpc), Some(lines.as_bytes()));
+        assert!(output.status.success(), "{}", text(&output.stderr));
+        json_of(&server, &["count", "-n", "eu/shop", "*"])["count"].clone()
+    };
+    let rule = ["r", "(-kind:audit)", "--drop"];
+    create(&server, "eu/shop", &rule);
+    assert_eq!(import("a=1 msg=one\na=2 msg=two\n"), 2);
+    let list = printed(&["list"]);
+    assert!(list.contains("drop (suspended)") && list.contains(r#"with the field "kind" arrives"#), "{list}");
+    let dry_run = printed(&[&["create", "-n", "eu/shop", "--dry-run"], &rule[..]].concat());
+    assert!(dry_run.contains("discard 0 of 2") && dry_run.contains("would be suspended"), "{dry_run}");
+    assert_eq!(import("kind=audit msg=three\na=4 msg=four\n"), 3);
+    assert!(!printed(&["list"]).contains("suspended"));
+    let created = printed(&["create", "private", "-n", "shop", "--mask", "email"]);
+    assert!(created.contains(r#"there is no namespace "shop": did you mean eu/shop?"#), "{created}");
+}
+
+#[test]
+fn masks_see_the_names_of_imported_fields() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = Server::start(&dir.path().join("data"), &[]);
+    create(&server, "shop", &["r", "--mask", "token", "--mask-regex", r"ssn=(\d+)"]);
+    for (name, lines) in [
+        ("a.csv", "time,user,password,ssn\n2026-03-02T04:00:00Z,kim,fern42,900112233\n"),
+        (
+            "b.ndjson",
+            "{\"msg\":\"kim joined\",\"ssn\":900112233}\n{\"user\":\"kim\",\"ssn\":\"900112233\"}\n",
+        ),
+    ] {
+        std::fs::write(dir.path().join(name), lines).unwrap();
+        server.ok(&["import", "-n", "shop", dir.path().join(name).to_str().unwrap()]);
+    }
+    let stored = server.ok(&["export", "-n", "shop", "kim"]);
+    assert!(
+        stored.lines().count() == 3 && !stored.contains("fern42") && !stored.contains("900112233"),
+        "{stored}"
+    );
 }
 
 #[test]

@@ -97,6 +97,30 @@ async fn replacement_requires_exact_id_in_same_namespace() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_masked_id_is_keyed_and_replaces_the_entry_with_its_plain_hash() {
+    use siltstone_format::manifest::{IngestRule, MaskedValue, RuleAction, RuleSource};
+    use siltstone_metadata_client::MetadataClientExt;
+    const CARD: &str = "4111111111111111";
+    const PLAIN: &str = "masked-4f3e5d0119f66340358d12e6f0dddbcf";
+    let action = RuleAction::Mask(vec![MaskedValue::Card]);
+    let rules =
+        IngestRule::encode_all(&[IngestRule { name: "r".into(), query: "*".into(), action }]).unwrap();
+    let mut ids = Vec::new();
+    for version in [StorageVersion::V3, StorageVersion::V4, StorageVersion::V4] {
+        let cluster = cluster(version);
+        let indexer = start(&cluster, "ingest,build,search", 1).await;
+        indexer.write([entry(PLAIN, "old")]).await;
+        cluster.group.put_setting(&RuleSource::Api.key("shop"), Some(rules.clone()), None).await.unwrap();
+        indexer.write([entry(CARD, "old"), entry("5555555555554444", "kept")]).await;
+        start(&cluster, "ingest", 2).await.write([entry(CARD, "new")]).await;
+        assert_eq!(counts(&indexer, &["old", "new", "kept"]).await, [0, 1, 1, 2]);
+        let found = indexer.search(siltstone_testkit_system::query_in(&["shop"], "new")).await.found;
+        ids.push(found[0].entry.attributes[0].1.to_string());
+    }
+    assert!(ids[0] == PLAIN && ids[1] != ids[2] && !ids[1].contains(&PLAIN["masked-".len()..]), "{ids:?}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn ids_are_rejected_if_they_are_too_long_or_the_storage_version_is_too_old() {
     let (longest, too_long) = ("x".repeat(2_048), "x".repeat(2_049));
     for (version, expected) in [

@@ -2,9 +2,10 @@
 
 use super::time_of;
 use crate::args::{Output, ServerArgs, StatusArgs};
-use crate::client::connect;
+use crate::client::{Client, connect};
 use crate::failure::Failure;
 use crate::output::{Screen, grouped, printable};
+use crate::similar::similar;
 use clap::{ArgGroup, Args, Subcommand};
 use serde_json::json;
 use siltstone_core::Clock;
@@ -57,7 +58,7 @@ pub(crate) struct CreateRuleArgs {
     #[arg(long, group = "action", value_name = "KIND", value_delimiter = ',',
         value_parser = ["email", "card", "token"])]
     mask: Vec<String>,
-    /// Replace the matches of this regular expression, or their groups if it has any.
+    /// Replace the matches of this regular expression, or their groups if the rest is fixed text.
     #[arg(long, group = "action", value_name = "REGEX")]
     mask_regex: Option<String>,
     /// Replace a different rule with this name.
@@ -91,7 +92,8 @@ pub(crate) async fn ingest_rule(
     clock: &dyn Clock,
     screen: &mut Screen,
 ) -> Result<(), Failure> {
-    let mut client = connect(command.server_mut()).await?.ingest_rules();
+    let server = connect(command.server_mut()).await?;
+    let mut client = server.ingest_rules();
     match command {
         IngestRuleCommand::Create(args) => {
             let action = if args.drop { "drop" } else { args.sample.map_or("mask", |_| "sample") };
@@ -116,12 +118,15 @@ pub(crate) async fn ingest_rule(
             }
             let status =
                 client.put_ingest_rule(v1::PutIngestRuleRequest { rule, replace: args.replace }).await;
-            print_rules(screen, args.common.output, vec![status.map_err(rejected)?.into_inner()])
+            let rules = vec![status.map_err(rejected)?.into_inner()];
+            print_warnings(screen, &server, &rules).await;
+            print_rules(screen, args.common.output, rules)
         }
         IngestRuleCommand::List { namespace, common } => {
             let request = v1::ListIngestRulesRequest { namespace: namespace.unwrap_or_default() };
             let response = client.list_ingest_rules(request).await.map_err(rejected)?.into_inner();
             print_hints(screen, &response.hints);
+            print_warnings(screen, &server, &response.rules).await;
             print_rules(screen, common.output, response.rules)
         }
         IngestRuleCommand::Delete { name, namespace, .. } => {
@@ -146,23 +151,56 @@ fn print_hints(screen: &mut Screen, hints: &[String]) {
     hints.iter().for_each(|hint| screen.note(&format!("hint: {}", printable(hint.as_bytes()))));
 }
 
+/// Explains why rules have no effect.
+async fn print_warnings(screen: &mut Screen, server: &Client, rules: &[IngestRuleStatus]) {
+    let mut known = Vec::new();
+    // If the request fails, no names are suggested.
+    if rules.iter().any(|status| status.is_namespace_unknown)
+        && let Ok(status) = server.admin().status(v1::StatusRequest {}).await
+    {
+        known.extend(status.into_inner().namespaces.into_iter().map(|namespace| namespace.name));
+    }
+    for status in rules {
+        let IngestRule { namespace, name, .. } = status.rule.clone().unwrap_or_default();
+        if status.is_namespace_unknown {
+            let names = || known.iter().map(String::as_str);
+            let has_tenant = |other: &&str| other.rsplit('/').next() == namespace.rsplit('/').next();
+            let mut meant = Vec::from_iter(names().filter(has_tenant));
+            meant.extend(similar(&namespace, names()).filter(|other| !has_tenant(other)));
+            let meant = (!meant.is_empty()).then(|| format!(": did you mean {}?", meant.join(" or ")));
+            screen.note(&format!(
+                "warning: {namespace}/{name} has no effect yet: there is no namespace {namespace:?}{}",
+                meant.unwrap_or_default()
+            ));
+        }
+        for field in &status.missing_fields {
+            screen.note(&format!(
+                "warning: {namespace}/{name} is suspended until an entry with the field {field:?} arrives"
+            ));
+        }
+    }
+}
+
 fn print_rules(screen: &mut Screen, output: Output, rules: Vec<IngestRuleStatus>) -> Result<(), Failure> {
     let rules = rules.into_iter().map(|status| (status.rule.clone().unwrap_or_default(), status));
     if output.has_records() {
         let objects = rules.map(|(rule, status)| {
             json!({"namespace": rule.namespace, "name": rule.name, "source": status.source,
                 "action": rule.action, "query": rule.query, "keep_percent": rule.keep_percent,
-                "values": rule.values, "regex": rule.regex, "entries": status.entries, "bytes": status.bytes})
+                "values": rule.values, "regex": rule.regex, "entries": status.entries, "bytes": status.bytes,
+                "missing_fields": status.missing_fields})
         });
-        let columns = "namespace,name,source,action,query,keep_percent,values,regex,entries,bytes";
+        let columns =
+            "namespace,name,source,action,query,keep_percent,values,regex,entries,bytes,missing_fields";
         return screen.records(output, columns, objects);
     }
     let rows =
         rules.map(|(IngestRule { namespace, name, query, action, keep_percent, values, regex }, status)| {
             let kept = keep_percent.map(|percent| format!("{percent}%"));
             let regex = (!regex.is_empty()).then(|| format!("/{regex}/"));
-            let action =
-                Vec::from_iter([action].into_iter().chain(kept).chain(values).chain(regex)).join(" ");
+            let state = (!status.missing_fields.is_empty()).then(|| "(suspended)".to_owned());
+            let words = [action].into_iter().chain(kept).chain(values).chain(regex).chain(state);
+            let action = Vec::from_iter(words).join(" ");
             let (entries, bytes) = (grouped(status.entries), grouped(status.bytes));
             [format!("{namespace}/{name}"), status.source, entries, bytes, action, query]
         });

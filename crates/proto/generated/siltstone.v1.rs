@@ -6444,7 +6444,7 @@ pub struct IngestRule {
     /// What a mask replaces: any of email, card and token.
     #[prost(string, repeated, tag = "6")]
     pub values: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
-    /// A mask also replaces the matches of this regular expression, or their groups if it has any.
+    /// A mask also replaces the matches of this regular expression, or their groups if the rest is fixed text.
     #[prost(string, tag = "7")]
     pub regex: ::prost::alloc::string::String,
 }
@@ -6461,6 +6461,12 @@ pub struct IngestRuleStatus {
     /// The bytes of their bodies and attributes or, for a mask, of the masked values.
     #[prost(uint64, tag = "4")]
     pub bytes: u64,
+    /// The fields that the query negates and that no entry has had yet. Until then, the rule is suspended.
+    #[prost(string, repeated, tag = "5")]
+    pub missing_fields: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Whether the namespace does not exist yet.
+    #[prost(bool, tag = "6")]
+    pub is_namespace_unknown: bool,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct PutIngestRuleRequest {

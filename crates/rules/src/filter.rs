@@ -3,7 +3,7 @@
 use crate::folded::{FoldedEntry, Prefilter, RequiredText, RequiredTexts};
 use siltstone_core::analyze::{AttributeTextPolicy, tokens, unescaped};
 use siltstone_core::pattern::{PatternHash, Split, split};
-use siltstone_core::{Entry, Value};
+use siltstone_core::{Entry, Severity, Value};
 use siltstone_line::{is_access_field, is_timing_field, pattern_of_line};
 use siltstone_query::predicate::{has_matching_element, is_matching, parents, verbatim_text};
 use siltstone_query::{Expr, Field, ParseOptions, Predicate, Text, parse};
@@ -39,6 +39,38 @@ impl Filter {
             Expr::Not(part) => Self::Not(Box::new(Self::of(part, prefilter))),
             Expr::Boost(part, _) => Self::of(part, prefilter),
             clause => Self::Clause(clause.clone(), prefilter.require(required_by(clause))),
+        }
+    }
+
+    /// Appends the fields whose absence can make this filter true, each with a filter for their presence.
+    pub(crate) fn add_negated_fields(
+        &self,
+        is_negated: bool,
+        prefilter: &mut Prefilter,
+        fields: &mut Vec<(String, Self)>,
+    ) {
+        let (name, exists) = match self {
+            Self::And(parts) | Self::Or(parts) => {
+                return parts.iter().for_each(|part| part.add_negated_fields(is_negated, prefilter, fields));
+            }
+            Self::Not(part) => return part.add_negated_fields(!is_negated, prefilter, fields),
+            Self::Clause(Expr::Field(field, _) | Expr::FieldOrWords(field, _), _) if is_negated => {
+                let name = match field {
+                    Field::Deployment => "deployment",
+                    Field::Pod => "pod",
+                    Field::Container => "container",
+                    Field::Attribute(name) => name,
+                };
+                (name, Expr::Field(field.clone(), Predicate::Exists))
+            }
+            Self::Clause(Expr::Severity(..), _) if is_negated => (
+                "severity",
+                Expr::Not(Box::new(Expr::Severity(Severity::UNSPECIFIED, Severity::UNSPECIFIED))),
+            ),
+            Self::Clause(..) => return,
+        };
+        if fields.iter().all(|(known, _)| known != name) {
+            fields.push((name.to_owned(), Self::of(&exists, prefilter)));
         }
     }
 

@@ -1,11 +1,13 @@
 //! All text of an entry in lower case, so that one substring search rules out most entries for a rule.
 
+use crate::decode::{DECODINGS_MAX, Decoded};
 use crate::fingerprints::{FINGERPRINT_BYTES, Fingerprints};
 use memchr::memmem::Finder;
 use siltstone_core::{Entry, Value};
 use std::io::Write;
 
-/// The body, the tags, the id, and the names and values of the attributes, with a NUL between them.
+/// The body, the tags, the id, and the names and values of the attributes, with a NUL between them. For
+/// masks, their decoded forms follow.
 #[derive(Default)]
 pub(crate) struct FoldedEntry {
     pub(crate) text: Vec<u8>,
@@ -18,7 +20,7 @@ pub(crate) struct FoldedEntry {
 }
 
 impl FoldedEntry {
-    pub(crate) fn fill(&mut self, entry: &Entry, id: &str, prefilter: &Prefilter) {
+    pub(crate) fn fill(&mut self, entry: &Entry, id: &str, prefilter: &Prefilter, is_decoded: bool) {
         let text = &mut self.text;
         text.clear();
         text.extend_from_slice(&entry.body);
@@ -35,6 +37,13 @@ impl FoldedEntry {
         for other in [&entry.deployment, &entry.pod, &entry.container, id] {
             text.push(0);
             text.extend_from_slice(other.as_bytes());
+        }
+        let mut start = 0;
+        for _ in (0..DECODINGS_MAX).filter(|_| is_decoded) {
+            let Some(decoded) = Decoded::of(&text[start..]) else { break };
+            text.push(0);
+            start = text.len();
+            text.extend(decoded.text);
         }
         // With whole vectors, the loops over the text need no scalar ends. A fingerprint can start at the
         // last byte.

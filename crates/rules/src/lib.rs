@@ -4,15 +4,21 @@
 //! Not handled here: storing and counting (`siltstone-ingest`).
 
 mod apply;
+mod decode;
 mod definition;
+mod expression;
 mod filter;
 mod fingerprints;
 mod folded;
 mod mask;
+mod masked_id;
 mod sensitive;
 
+#[cfg(test)]
+mod mask_test;
 #[cfg(test)]
 mod rules_test;
 
 pub use apply::{RuleEffect, RuleRun, RuleSet, text_bytes};
 pub use definition::{RuleDefinition, RuleError, encode_rules};
+pub use masked_id::MaskedIdKey;

@@ -3,21 +3,21 @@ use proptest::prelude::*;
 use siltstone_core::{Entry, Value};
 use siltstone_format::manifest::{IngestRule, MaskedValue, RuleAction};
 
-fn rule(query: &str, action: RuleAction) -> IngestRule {
+pub(crate) fn rule(query: &str, action: RuleAction) -> IngestRule {
     IngestRule { name: "test".to_owned(), query: query.to_owned(), action }
 }
 
-fn entry(body: &str) -> Entry {
+pub(crate) fn entry(body: &str) -> Entry {
     Entry { body: body.into(), ..Entry::default() }
 }
 
-fn all_masks() -> RuleSet {
+pub(crate) fn all_masks() -> RuleSet {
     let regex = MaskedValue::Regex(r"ssn=(\d+)|DE\d{20}".to_owned());
     let values = vec![MaskedValue::Email, MaskedValue::Card, MaskedValue::Token, regex];
     RuleSet::new("shop", &[rule("*", RuleAction::Mask(values))]).unwrap()
 }
 
-fn masked(rules: &RuleSet, body: &str) -> String {
+pub(crate) fn masked(rules: &RuleSet, body: &str) -> String {
     let mut entry = entry(body);
     assert!(RuleRun::new(rules).keeps(rules, &mut entry, &mut String::new(), 0));
     String::from_utf8(entry.body.into_owned()).unwrap()
@@ -31,13 +31,13 @@ fn values_are_masked_in_their_usual_spellings() {
         ("'a@b.de','jörg@müller.de'", "'[email]','[email]'"),
         (r#"{"m":"hi\nann@b.de \u003cbob@b.de\u003e"}"#, r#"{"m":"hi\n[email] \u003c[email]\u003e"}"#),
         ("GET /u?to=ann%40b.de&x=1", "GET /u?to=[email]&x=1"),
-        ("paid 4111111111111111, 4111 1111 1111 1111 123", "paid [card], [card] 123"),
+        ("paid 4111111111111111, 4111 1111 1111 1111 123", "paid [card], [card] [card]"),
         ("12 3782-822463-10005 5555555555554444", "12 [card] [card]"),
         (r#"{"card":4111111111111111,"m":"\n4111111111111111"}"#, r#"{"card":"[card]","m":"\n[card]"}"#),
         ("\x1b[32m4111111111111111\x1b[0m", "\x1b[32m[card]\x1b[0m"),
         ("Authorization: Basic YW5uOnB3 ok", "Authorization: Basic [token] ok"),
         ("sent bearer abcdefgh12345678.", "sent bearer [token]"),
-        ("map[Authorization:[Bearer abc]] x", "map[Authorization:[Bearer [token] x"),
+        ("map[Authorization:[Bearer abc]] x", "map[Authorization:[[token]]] x"),
         ("jwt eyJhbGciOiJIUzI1NiJ9.eyJzdWIiOiIxIn0.c2ln, AKIAIOSFODNN7EXAMPLE/s3", "jwt [token], [token]/s3"),
         (
             r#"{"db_password": "a \"b\\","apiKey":7,"n":1}"#,
@@ -151,6 +151,53 @@ fn samples_keep_requests_whole_and_within_larger_samples() {
     assert!((430..570).contains(&kept(100_000, &|_| "heartbeat".to_owned()).len()));
 }
 
+fn kept_of(share: u32, entries: impl Iterator<Item = Entry>) -> Vec<bool> {
+    let rules = RuleSet::new("shop", &[rule("*", RuleAction::Sample(share))]).unwrap();
+    let mut run = RuleRun::new(&rules);
+    entries.map(|mut entry| run.keeps(&rules, &mut entry, &mut String::new(), 0)).collect()
+}
+
+#[test]
+fn samples_keep_requests_whole_whose_ids_are_only_in_the_text() {
+    let forms =
+        ["INFO [request_id=#] started", "[#] queried the cart", "done, X-Request-ID: #", "req_id=# ok"];
+    let ids = (0..400).map(|number| format!("cd613e30-d8f1-4adf-91b7-{number:012x}"));
+    let kept = kept_of(250_000, ids.flat_map(|id| forms.map(|form| entry(&form.replace('#', &id)))));
+    assert!(kept.chunks(forms.len()).all(|request| request.iter().all(|line| *line == request[0])));
+    assert!((280..520).contains(&kept.iter().filter(|line| **line).count()));
+}
+
+#[test]
+fn equal_lines_are_sampled_individually_and_alike_in_a_retry() {
+    for body in ["cache miss", "request_id=worker-1 msg=miss"] {
+        let lines = || std::iter::repeat_n(Entry { timestamp_ns: Some(7), ..entry(body) }, 20_000);
+        let kept = kept_of(250_000, lines());
+        assert!((4_750..5_250).contains(&kept.iter().filter(|line| **line).count()), "{body}");
+        assert_eq!(kept, kept_of(250_000, lines()));
+    }
+}
+
+#[test]
+fn a_rule_is_suspended_until_an_entry_has_the_field_that_it_negates() {
+    for query in ["-kind:audit", "kind!=audit", "-(kind:audit OR kind:login)", "a -kind:*"] {
+        let compiled = || RuleSet::new("shop", &[rule(query, RuleAction::Drop)]).unwrap();
+        let keeps = |rules: &RuleSet, body: &str| {
+            RuleRun::new(rules).keeps(rules, &mut entry(body), &mut String::new(), 0)
+        };
+        let rules = compiled();
+        assert!(keeps(&rules, "a=1 knd=audit") && rules.missing_fields(0).eq(["kind"]), "{query}");
+        assert!(keeps(&rules, "a=1 kind=audit") && !keeps(&rules, "a=1 b=2"), "{query}");
+        let next = compiled();
+        next.inherit_fields(&rules);
+        assert_eq!(next.missing_fields(0).count(), 0);
+    }
+    for (query, missing) in [("-severity:error -pod:a", &["severity", "pod"][..]), ("-(-kind:a) -word", &[])]
+    {
+        let rules = RuleSet::new("shop", &[rule(query, RuleAction::Sample(1))]).unwrap();
+        assert_eq!(Vec::from_iter(rules.missing_fields(0)), missing);
+    }
+}
+
 #[test]
 fn every_word_of_a_long_query_is_found() {
     let words = Vec::from_iter((0..100).map(|number| format!("w{number}")));
@@ -192,8 +239,10 @@ fn invalid_rules_are_rejected_with_their_reason() {
     assert_eq!(encode_rules(&vec![rule("a", RuleAction::Drop); 33]), Err(RuleError::TooMany));
 }
 
-const NOISE: &str =
-    r#"(token|password|_key|bearer |://|eyj|%40|\\u00|\x1b\[|0m|4111|1111|[ a1é@%:=\\"'.\x00-]){0,24}"#;
+const NOISE: &str = concat!(
+    r#"(token|password|_key|bearer |://|eyj|%40|\\u00|\x1b\[|0m|4111|1111|cvv|ssn|"#,
+    r#"cookie|authorization|value|&#|-----begin |[ a1é@%:=\\"'.,;<>/\[\]{}\x00-]){0,24}"#
+);
 
 proptest! {
     #[test]

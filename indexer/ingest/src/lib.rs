@@ -17,6 +17,7 @@ mod forward;
 mod group;
 mod inbox;
 mod limits;
+mod masked_ids;
 mod memory;
 mod metrics;
 mod name_labels;

@@ -20,6 +20,8 @@ pub struct RuleCount {
     pub rule: IngestRule,
     /// Retried entries count again.
     pub effect: RuleEffect,
+    /// The fields because of which the rule is suspended on this member.
+    pub missing_fields: Vec<String>,
 }
 
 struct NamespaceRules {
@@ -36,7 +38,12 @@ pub(crate) struct RuleCache(Mutex<FxHashMap<String, Arc<NamespaceRules>>>);
 
 impl RuleCache {
     pub(crate) fn counts(&self, namespace: &str) -> Vec<RuleCount> {
-        self.0.lock().get(namespace).map(|rules| rules.counts.lock().clone()).unwrap_or_default()
+        let Some(rules) = self.0.lock().get(namespace).cloned() else { return Vec::new() };
+        let mut counts = rules.counts.lock().clone();
+        for (at, count) in counts.iter_mut().enumerate() {
+            count.missing_fields = rules.set.missing_fields(at).map(str::to_owned).collect();
+        }
+        counts
     }
 
     fn get(&self, manifest: &Manifest, name: &str) -> Result<Option<Arc<NamespaceRules>>, IngestError> {
@@ -59,6 +66,7 @@ impl RuleCache {
                     source,
                     rule,
                     effect: known.map(|count| count.effect).unwrap_or_default(),
+                    missing_fields: Vec::new(),
                 });
             }
         }
@@ -66,6 +74,9 @@ impl RuleCache {
         let set = RuleSet::new(name, &rules).map_err(|error| unusable(error.to_string()))?;
         let new = Arc::new(NamespaceRules { name: name.to_owned(), versions, set, counts: counts.into() });
         let mut all = self.0.lock();
+        if let Some(previous) = all.get(name) {
+            new.set.inherit_fields(&previous.set);
+        }
         all.retain(|name, _| has_rules(manifest, name));
         // A concurrent request may have compiled them too, and both must count in one place.
         let known = all.get(name).filter(|known| known.versions == versions).cloned().unwrap_or(new);
@@ -74,7 +85,7 @@ impl RuleCache {
     }
 }
 
-fn has_rules(manifest: &Manifest, namespace: &str) -> bool {
+pub(crate) fn has_rules(manifest: &Manifest, namespace: &str) -> bool {
     RuleSource::ALL.iter().any(|source| manifest.ingest_rules(*source, namespace).is_some())
 }
 
@@ -116,10 +127,11 @@ impl<'a> RequestRules<'a> {
             }
         };
         let Some((rules, run, discarded)) = run else { return Ok(true) };
-        let is_kept = run.keeps(&rules.set, entry, id, observed_ns.unwrap_or(salt));
+        // A retried request must have the same result, so the time of arrival is the last resort.
+        let time_ns = entry.timestamp_ns.or(*observed_ns).unwrap_or(salt);
+        let is_kept = run.keeps(&rules.set, entry, id, time_ns);
         self.dropped += u64::from(!is_kept);
         if !is_kept {
-            let time_ns = entry.timestamp_ns.or(*observed_ns).unwrap_or(salt);
             *discarded = (discarded.0.min(time_ns), discarded.1.max(time_ns));
         }
         Ok(is_kept)

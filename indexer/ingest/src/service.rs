@@ -17,6 +17,7 @@ use super::updates::{IdResolver, RowFinder};
 use super::writer::{COMMAND_BYTES, WriteOutcome, Writer, WriterConfig, WriterParts};
 use crate::discards::DiscardRecorder;
 use crate::limits::{DeferNamespace, LimitError, SenderRetry};
+use crate::masked_ids::encrypt_ids;
 use crate::memory::WriteMemory;
 use crate::metrics::IngestMetrics;
 use crate::rules::{RequestRules, RuleCache, RuleCount};
@@ -327,6 +328,7 @@ impl Ingest {
             admit(permissions, &mut rules, arrivals, self.inner.clock.now_ns())?;
         let sampled = rules.sampled();
         let dropped = rules.finish(&self.inner.counters);
+        encrypt_ids(&*self.inner.metadata, &mut admitted).await?;
         let is_in_order = key.as_ref().is_none_or(|key| key.is_in_order);
         let key = key.map(|key| ClientKey {
             principal: permissions.writes.principal().0.clone(),

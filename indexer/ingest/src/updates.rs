@@ -11,6 +11,7 @@
 use super::admit::AdmittedEntry;
 use super::append::ClientBatch;
 use super::error::IngestError;
+use crate::masked_ids::earlier_ids;
 use futures::future::{BoxFuture, try_join_all};
 use rustc_hash::{FxHashMap, FxHashSet};
 use siltstone_core::entry::{ID_ATTRIBUTE, SHARD_URI_ATTRIBUTE};
@@ -205,11 +206,13 @@ impl IdResolver {
             previous.1 |= one.1 && one.0 == previous.0;
             one.0 == previous.0
         });
-        let find = |attribute: &'static str, ids: Vec<&'a str>| async move {
+        // It takes the values to search for, each with the id that it stands for.
+        let find = |attribute: &'static str, mut ids: Vec<(String, &'a str)>| async move {
             if ids.is_empty() {
                 return Ok(Vec::new());
             }
-            let values = ids.iter().map(|id| (*id).to_owned()).collect();
+            ids.sort();
+            let (values, ids): (Vec<_>, Vec<_>) = ids.into_iter().unzip();
             // `run` stops the search threads when the future is dropped.
             let find = usage::shared_step(manifest, [(namespace, 1)])
                 .run(self.finder.find(manifest, name, attribute, values));
@@ -222,11 +225,14 @@ impl IdResolver {
             };
             Ok(found?.into_iter().map(|(index, address)| (ids[index], address)).collect())
         };
-        for (id, address) in find(ID_ATTRIBUTE, ids.iter().map(|(id, _)| *id).collect()).await? {
+        let own = |ids: &[(&'a str, bool)]| Vec::from_iter(ids.iter().map(|(id, _)| ((*id).to_owned(), *id)));
+        let mut values = own(&ids);
+        values.extend(earlier_ids(&*self.metadata, name, &ids).await?);
+        for (id, address) in find(ID_ATTRIBUTE, values).await? {
             versions.entry((id, false)).or_default().push(address);
         }
         ids.retain(|(id, is_shard)| *is_shard || versions.contains_key(&(*id, false)));
-        for (id, address) in find(SHARD_URI_ATTRIBUTE, ids.iter().map(|(id, _)| *id).collect()).await? {
+        for (id, address) in find(SHARD_URI_ATTRIBUTE, own(&ids)).await? {
             versions.entry((id, false)).and_modify(|rows| rows.retain(|other| *other != address));
             versions.entry((id, true)).or_default().push(address);
         }

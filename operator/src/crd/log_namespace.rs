@@ -69,7 +69,7 @@ pub struct LogNamespaceRule {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 3))]
     pub values: Option<Vec<MaskedKind>>,
-    /// Regular expression whose matches Mask replaces, or their groups if it has any.
+    /// Regular expression whose matches Mask replaces, or their groups if the rest is fixed text.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 2048))]
     pub regex: Option<String>,

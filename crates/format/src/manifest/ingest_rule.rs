@@ -10,6 +10,22 @@ use std::ops::Bound;
 
 const RECORD: EnvelopeKind = EnvelopeKind { what: "list of ingest rules", magic: *b"SLir", version: 1 };
 
+const SECRET: EnvelopeKind = EnvelopeKind { what: "secret of masked ids", magic: *b"SLms", version: 1 };
+
+/// The secret from which the keys of masked ids are derived. It never changes, and no API of an indexer
+/// returns it. It has no `Debug`, so that it is not logged.
+pub struct MaskSecret(pub [u8; 32]);
+
+impl MaskSecret {
+    /// The key of its setting.
+    pub const KEY: &str = "mask-secret";
+
+    /// Encodes it as a setting value.
+    pub fn encode(&self) -> Result<Vec<u8>, EnvelopeError> {
+        SECRET.encode(&self.0)
+    }
+}
+
 /// Where rules are defined. Neither source changes the rules of the other.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub enum RuleSource {
@@ -57,7 +73,7 @@ pub enum MaskedValue {
     Card,
     /// Access tokens, keys and passwords.
     Token,
-    /// The matches of a regular expression, or their groups if it has any.
+    /// The matches of a regular expression, or their groups.
     Regex(String),
 }
 
@@ -108,6 +124,14 @@ impl IngestRule {
 }
 
 impl Manifest {
+    /// Returns the secret of masked ids, which exists once an id was masked at storage version 4.
+    pub fn mask_secret(&self) -> Result<Option<MaskSecret>, EnvelopeError> {
+        self.settings
+            .get(MaskSecret::KEY)
+            .map(|setting| SECRET.decode(&setting.value).map(MaskSecret))
+            .transpose()
+    }
+
     /// Returns the setting with the rules of a namespace from one source.
     #[must_use]
     pub fn ingest_rules(&self, source: RuleSource, namespace: &str) -> Option<&SettingRecord> {
@@ -126,6 +150,12 @@ impl Manifest {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_secret_keeps_its_encoding() {
+        let bytes = MaskSecret([7; 32]).encode().unwrap();
+        assert_eq!((&bytes[..6], &bytes[14..]), (&b"SLms\x01\0"[..], &[7; 32][..]));
+    }
 
     #[test]
     fn rules_keep_their_encoding() {

@@ -53,7 +53,7 @@ pub use index::{
     Language, OWNED_INDEXES_MAX, SegmentCoverage, TEXT_FIELDS_MAX, TextOptions, VectorIndexRole,
     VectorLayout, VectorMetric, VectorVariant,
 };
-pub use ingest_rule::{IngestRule, MaskedValue, RuleAction, RuleSource};
+pub use ingest_rule::{IngestRule, MaskSecret, MaskedValue, RuleAction, RuleSource};
 pub use namespace::{ManifestTotals, NAMESPACE_NAME_LEN_MAX, NamespaceManifest, is_namespace_name};
 pub use namespace_owner::{
     NamespaceOwner, OWNER_KEY_PREFIX, PREVIOUS_LOGS_INFIX, SEPARATE_DELETE_KEY, original_namespace, owner_key,

@@ -3,6 +3,7 @@
 use super::MatcherError;
 use super::regex::{COMPILED_BYTES_MAX, parse};
 use crate::needle::Needle;
+use regex_automata::util::captures::Captures;
 use regex_automata::{PatternID, meta};
 use regex_syntax::hir::{Class, Hir, HirKind};
 use serde::{Deserialize, Serialize};
@@ -58,15 +59,10 @@ impl LineRegex {
         self.0.regex.find_iter(line).map(|found| found.range())
     }
 
-    /// Returns the ranges of the groups of each match in a line, or the match itself if no group took part.
-    pub fn groups_iter<'a>(&'a self, line: &'a [u8]) -> impl Iterator<Item = Vec<Range<usize>>> + 'a {
+    /// Returns the matches in a line with their groups.
+    pub fn captures_iter<'a>(&'a self, line: &'a [u8]) -> impl Iterator<Item = Captures> + 'a {
         // Most lines have no match, and testing for one allocates nothing.
-        let matches = self.is_match(line).then(|| self.0.regex.captures_iter(line));
-        matches.into_iter().flatten().map(|captures| {
-            let mut groups = Vec::from_iter(captures.iter().flatten().map(|span| span.range()));
-            groups.drain(..usize::from(groups.len() > 1));
-            groups
-        })
+        self.is_match(line).then(|| self.0.regex.captures_iter(line)).into_iter().flatten()
     }
 
     /// Returns the name of each group, if it has one.

@@ -29,11 +29,14 @@ fn add_own(ingest: &Ingest, rules: &mut [IngestRuleStatus]) {
     for status in rules {
         let namespace = status.rule.as_ref().map(|rule| rule.namespace.clone()).unwrap_or_default();
         let mut counts = ingest.rule_counts(&namespace).into_iter();
-        let effect = counts.find_map(|count| {
-            let own = wire_status(&namespace, count.source, count.rule);
-            (own.rule == status.rule && own.source == status.source).then_some(count.effect)
+        let count = counts.find(|count| {
+            let own = wire_status(&namespace, count.source, count.rule.clone());
+            own.rule == status.rule && own.source == status.source
         });
-        (status.entries, status.bytes) = effect.map_or((0, 0), |effect| (effect.entries, effect.bytes));
+        if let Some(count) = count {
+            (status.entries, status.bytes) = (count.effect.entries, count.effect.bytes);
+            status.missing_fields = count.missing_fields;
+        }
     }
 }
 
@@ -54,6 +57,7 @@ pub(super) async fn add_counts(backend: &Backend, list: &mut ListIngestRulesResp
         for (sum, more) in list.rules.iter_mut().zip(response.rules) {
             sum.entries = sum.entries.saturating_add(more.entries);
             sum.bytes = sum.bytes.saturating_add(more.bytes);
+            sum.missing_fields.retain(|field| more.missing_fields.contains(field));
         }
     }
 }

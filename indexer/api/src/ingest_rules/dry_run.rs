@@ -26,11 +26,12 @@ pub(super) async fn run(
     rule: IngestRule,
     start_ns: Option<i64>,
 ) -> Result<TestIngestRuleResponse, Status> {
-    let rules = RuleSet::new(&namespace, &[rule]).map_err(invalid)?;
+    let rules = Arc::new(RuleSet::new(&namespace, &[rule]).map_err(invalid)?.for_dry_run());
+    let applied = rules.clone();
     // An export may encode a row twice, so each row's result is summed only when it is received.
     let encode: RowEncoder = Arc::new(move |row: &FoundRow, out: &mut Vec<u8>| {
-        let (mut entry, mut run) = (row.entry.clone(), RuleRun::new(&rules));
-        run.keeps(&rules, &mut entry, &mut String::new(), 0);
+        let (mut entry, mut run) = (row.entry.clone(), RuleRun::new(&applied));
+        run.keeps(&applied, &mut entry, &mut String::new(), row.address.as_u64() as i64);
         let effect = run.effects.first().copied().unwrap_or_default();
         entry.body.to_mut().truncate(EXAMPLE_BYTES_MAX);
         let example = (effect.entries > 0).then(|| String::from_utf8_lossy(&entry.body).into_owned());
@@ -65,6 +66,11 @@ pub(super) async fn run(
             sum.hints.extend(
                 info.is_truncated.then(|| format!("only the newest {ENTRIES_MAX} entries were read")),
             );
+            if let Some(field) = rules.missing_fields(0).next() {
+                sum.hints
+                    .push(format!("the rule would be suspended, because no entry has the field {field:?}"));
+                (sum.entries, sum.bytes, sum.examples) = (0, 0, Vec::new());
+            }
             return Ok(sum);
         }
     }

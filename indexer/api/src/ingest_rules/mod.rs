@@ -14,10 +14,12 @@ use crate::status::status_of;
 use serde_json::json;
 use siltstone_access::{AccessTarget, Authenticator};
 use siltstone_core::CommitIndex;
-use siltstone_format::manifest::{IngestRule, Manifest, RuleSource, StorageVersion, is_namespace_name};
+use siltstone_format::manifest::{
+    IngestRule, Manifest, RuleAction, RuleSource, StorageVersion, is_namespace_name,
+};
 use siltstone_metadata_client::{ClientError, MetadataClientExt};
 use siltstone_proto::v1::{self, ingest_rules_server};
-use siltstone_rules::{RuleDefinition, RuleError, encode_rules};
+use siltstone_rules::{RuleDefinition, RuleError, RuleSet, encode_rules};
 use siltstone_runtime::roles::Role;
 use siltstone_search::native::SearchEngine;
 use std::collections::BTreeSet;
@@ -53,7 +55,24 @@ fn wire_status(namespace: &str, source: RuleSource, rule: IngestRule) -> v1::Ing
     let RuleDefinition { name, query, action, keep_percent, values, regex } = rule.into();
     let rule =
         v1::IngestRule { namespace: namespace.to_owned(), name, query, action, keep_percent, values, regex };
-    v1::IngestRuleStatus { rule: Some(rule), source: source.as_str().to_owned(), entries: 0, bytes: 0 }
+    v1::IngestRuleStatus { rule: Some(rule), source: source.as_str().to_owned(), ..Default::default() }
+}
+
+/// Returns the status of a rule that has seen no entry.
+fn initial_status(
+    manifest: &Manifest,
+    namespace: &str,
+    source: RuleSource,
+    rule: IngestRule,
+) -> v1::IngestRuleStatus {
+    // A mask is never suspended, and its expression is slow to compile.
+    let discards = !matches!(rule.action, RuleAction::Mask(_));
+    let rules = discards.then(|| RuleSet::new(namespace, std::slice::from_ref(&rule)).ok()).flatten();
+    v1::IngestRuleStatus {
+        missing_fields: rules.iter().flat_map(|rules| rules.missing_fields(0)).map(str::to_owned).collect(),
+        is_namespace_unknown: manifest.namespace_by_name(namespace).is_none(),
+        ..wire_status(namespace, source, rule)
+    }
 }
 
 fn stored(manifest: &Manifest, source: RuleSource, namespace: &str) -> Result<Vec<IngestRule>, Status> {
@@ -132,8 +151,15 @@ impl ingest_rules_server::IngestRules for IngestRulesService {
         let (metadata, _, v1::PutIngestRuleRequest { rule, replace }) = request.into_parts();
         let caller = self.caller(&metadata).await?;
         let (namespace, rule) = rule_of(rule)?;
-        self.change(&caller, (&namespace, &rule.name), Some(rule.clone()), replace).await?;
-        Ok(Response::new(wire_status(&namespace, RuleSource::Api, rule)))
+        let is_changed = self.change(&caller, (&namespace, &rule.name), Some(rule.clone()), replace).await?;
+        let manifest = self.backend.views.metadata().manifest();
+        let rules = vec![initial_status(&manifest, &namespace, RuleSource::Api, rule)];
+        let mut list = v1::ListIngestRulesResponse { rules, hints: Vec::new() };
+        // A rule that existed already may have seen its fields.
+        if !is_changed {
+            counts::add_counts(&self.backend, &mut list).await;
+        }
+        Ok(Response::new(list.rules.remove(0)))
     }
 
     async fn delete_ingest_rule(
@@ -170,7 +196,7 @@ impl ingest_rules_server::IngestRules for IngestRulesService {
         for name in &names {
             for source in RuleSource::ALL {
                 let rules = stored(&manifest, source, name)?.into_iter();
-                response.rules.extend(rules.map(|rule| wire_status(name, source, rule)));
+                response.rules.extend(rules.map(|rule| initial_status(&manifest, name, source, rule)));
             }
         }
         counts::add_counts(&self.backend, &mut response).await;
