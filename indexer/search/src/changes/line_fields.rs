@@ -3,6 +3,7 @@
 use super::rollout::VERSION_ATTRIBUTES;
 use super::sample::NumberUnit;
 use siltstone_core::units::parse_duration_ns;
+use siltstone_line::request::IdField;
 use siltstone_query::{QuantityKind, QuantityRange};
 use std::ops::Bound;
 
@@ -36,9 +37,6 @@ const TAG_FIELDS: [&str; 12] = [
 const UPSTREAM_FIELDS: [&str; 5] =
     ["proxy_upstream_name", "upstream_name", "upstream_cluster", "backend_name", "peer.service"];
 const UPSTREAM_ADDRESS_FIELDS: [&str; 2] = ["upstream_addr", "upstream_host"];
-
-/// The words before an id in text, without separators.
-const ID_LABELS: [&str; 6] = ["trace", "traceid", "request", "requestid", "reqid", "correlationid"];
 
 const DURATION_WORDS: [&str; 4] = ["duration", "latency", "elapsed", "took"];
 
@@ -85,11 +83,11 @@ impl FieldRole {
         let last_word = name.rsplit(['_', '.', '-']).next().unwrap_or(name).to_ascii_lowercase();
         let kind =
             QuantityRange::parse(name, Bound::Included("1ms"), Bound::Unbounded).map(|range| range.kind);
+        let id = IdField::of(name);
         match kind {
-            _ if letters.ends_with("traceid") || name == "@tr" => Self::TraceId,
-            _ if ["requestid", "reqid", "correlationid"].iter().any(|ending| letters.ends_with(ending)) => {
-                Self::RequestId
-            }
+            _ if id == Some(IdField::Request) => Self::RequestId,
+            // The other fields of traces need parsing, or can hold a stack trace.
+            _ if id.is_some() && (letters.ends_with("id") || name == "@tr") => Self::TraceId,
             _ if letters.ends_with("spanid") && !letters.contains("parent") || name == "@sp" => Self::SpanId,
             _ if STATUS_FIELDS.contains(&name) => Self::Status,
             _ if UPSTREAM_FIELDS.contains(&name) => Self::Upstream,
@@ -113,33 +111,6 @@ impl FieldRole {
             _ => Self::Number(NumberUnit::None, 1.0),
         }
     }
-}
-
-/// Whether a value identifies a request. Outside of one, loggers write zeros or a word such as "none".
-pub(crate) fn is_request_id(text: &str) -> bool {
-    text.bytes().any(|byte| byte.is_ascii_digit()) && text.bytes().any(|byte| !matches!(byte, b'0' | b'-'))
-}
-
-/// Finds a hexadecimal id or a UUID that follows a label, is alone in brackets, or follows the request of an
-/// access log.
-pub(crate) fn request_id_in(text: &[u8]) -> Option<&str> {
-    let mut end = 0;
-    text.split(|byte| !byte.is_ascii_alphanumeric() && *byte != b'-').find_map(|word| {
-        let before = &text[..end];
-        end += word.len() + 1;
-        if !matches!(word.len(), 16 | 32 | 36)
-            || !word.iter().all(|byte| byte.is_ascii_hexdigit() || *byte == b'-')
-        {
-            return None;
-        }
-        let letters =
-            || before.iter().rev().filter(|byte| byte.is_ascii_alphanumeric()).map(u8::to_ascii_lowercase);
-        let is_id = ID_LABELS.iter().any(|label| letters().take(label.len()).eq(label.bytes().rev()))
-            || before.ends_with(b"[") && text.get(end - 1) == Some(&b']')
-            || matches!(before, [.., b' '] | [.., b' ', b'"'])
-                && before.windows(6).any(|part| part == b" HTTP/");
-        str::from_utf8(word).ok().filter(|id| is_id && is_request_id(id))
-    })
 }
 
 /// Parses a duration such as `84ms` or `1m30s`. Hours and minutes alone are usually settings or sizes, not
@@ -196,21 +167,10 @@ mod tests {
         assert_eq!(found, [84.0, 1_500.0, 2_000.0]);
     }
 
-    #[test]
-    fn only_the_ids_of_requests_are_found_in_text() {
-        const ID: &str = "8f0c3f1e-5f0a-4a3c-9b0e-2d7c6a1b4e5f";
-        let has_id = |text: &str| request_id_in(text.replace('#', ID).as_bytes()) == Some(ID);
-        assert_eq!(
-            ["[#] Started", "X-Request-ID: # done", "\"GET / HTTP/1.1\" 200 #"].map(has_id),
-            [true; 3]
-        );
-        assert_eq!(["order # paid", "\"GET /# HTTP/1.1\" 200", "[#x]"].map(has_id), [false; 3]);
-    }
-
     proptest! {
         #[test]
         fn no_text_causes_a_panic(text in "[0-9msµé. _A-]{0,20}") {
-            let _ = (FieldRole::of(&text), durations_in(&text).count(), request_id_in(text.as_bytes()));
+            let _ = (FieldRole::of(&text), durations_in(&text).count());
         }
     }
 }

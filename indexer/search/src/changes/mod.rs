@@ -33,9 +33,7 @@ pub(crate) use errors::{ErrorGroup, RisenErrors, SERVER_ERRORS_TEXT, risen_error
 pub(crate) use evidence::variants_query;
 pub use evidence::{Evidence, EvidenceKind};
 pub(crate) use infrastructure::Lifecycle;
-pub(crate) use line_fields::{
-    FieldRole, STATUS_FIELDS, duration_ms, durations_in, is_request_id, request_id_in,
-};
+pub(crate) use line_fields::{FieldRole, STATUS_FIELDS, duration_ms, durations_in};
 pub use mentions::example_of;
 pub use periods::{BASELINE_PARTS, ComparisonPeriods, PARTS, Series};
 pub(crate) use rollout::may_have_rollout;

@@ -5,12 +5,12 @@ use super::{Collector, LeafInput, StateMemory};
 use crate::changes::{
     FieldRole, NumberSource, NumberUnit, POD_FIELD, Sample, SampleScope, SampledLine, SampledNumber,
 };
-use crate::changes::{duration_ms, durations_in, is_request_id, request_id_in, workload_of_pod};
+use crate::changes::{duration_ms, durations_in, workload_of_pod};
 use rustc_hash::FxHashMap;
 use serde::{Deserialize, Serialize};
 use siltstone_core::Value;
 use siltstone_core::bitmap::Block;
-
+use siltstone_line::request::{id_in_text, is_request_id};
 use siltstone_query::Expr;
 use siltstone_segment::{Batch, Column, SegmentError, StoredColumn};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
@@ -105,7 +105,7 @@ impl SampleLines {
         let mut texts = bodies.iter().map(|body| &body[..body.len().min(SCANNED_BYTES_MAX)]);
         let chosen = rows.iter().filter_map(|row| {
             let time_ns = times[usize::from(row)];
-            let id = in_field(row).or_else(|| Some(("", request_id_in(texts.next()?)?)));
+            let id = in_field(row).or_else(|| Some(("", id_in_text(texts.next()?)?.1)));
             let key = match id {
                 Some((_, id)) => xxh3_64(id.as_bytes()),
                 None => xxh3_64_with_seed(text_at(&pods, row).unwrap_or_default().as_bytes(), time_ns as u64),
