@@ -6444,7 +6444,7 @@ pub struct IngestRule {
     /// What a mask replaces: any of email, card and token.
     #[prost(string, repeated, tag = "6")]
     pub values: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
-    /// A mask also replaces the matches of this regular expression, or their groups if the rest is fixed text.
+    /// A mask also replaces the matches of this expression, or their groups if the rest is fixed text.
     #[prost(string, tag = "7")]
     pub regex: ::prost::alloc::string::String,
 }
