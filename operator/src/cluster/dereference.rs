@@ -11,7 +11,9 @@ use super::observed::{
     BootstrapMode, Member, ObservedCluster, ObservedGroup, Pool, ReportedMemberState, Restore, RestorePhase,
     Volume, Workload,
 };
-use super::pod::{has_failed, is_ready, problem, restore_failure, runs_since, short, unready_for};
+use super::pod::{
+    has_failed, is_ready, problem, readiness_changed_at, restore_failure, runs_since, short, unready_for,
+};
 use crate::crd::SearchCluster;
 use crate::watched::{WatchCaches, of_cluster};
 use futures::future::join_all;
@@ -277,11 +279,12 @@ fn workload_of<'a, K: Resource>(
     object: &K,
     is_rolled: bool,
     is_available: bool,
-    mut pods: impl Iterator<Item = &'a Pod>,
+    mut pods: impl Iterator<Item = &'a Pod> + Clone,
 ) -> Workload {
+    let written_at = object.annotations().get(CHANGED_AT).and_then(|time| time.parse().ok());
     Workload {
         spec_digest: object.annotations().get(SPEC_DIGEST).cloned().unwrap_or_default(),
-        changed_at: object.annotations().get(CHANGED_AT).and_then(|time| time.parse().ok()),
+        changed_at: pods.clone().filter_map(readiness_changed_at).chain(written_at).max(),
         is_rolled,
         is_available,
         problem: if is_rolled { None } else { pods.find_map(problem) },
@@ -377,4 +380,21 @@ pub(super) fn is_of(pod: &Pod, component: Component) -> bool {
 
 fn numbered<K: Resource>(object: &Arc<K>) -> Option<(u64, Arc<K>)> {
     Some((object.labels().get(MEMBER)?.parse().ok()?, object.clone()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::{from_value, json};
+
+    #[test]
+    fn a_wait_counts_from_when_the_pod_became_unready() {
+        let (written, lost) = ("2027-01-01T00:00:00Z", "2027-01-09T12:00:00Z");
+        let set: StatefulSet =
+            from_value(json!({"metadata": {"annotations": {CHANGED_AT: written}}})).unwrap();
+        let condition = json!({"type": "Ready", "status": "False", "lastTransitionTime": lost});
+        let pod: Pod = from_value(json!({"status": {"conditions": [condition]}})).unwrap();
+        let since = |pod: Option<&Pod>| workload_of(&set, false, false, pod.into_iter()).changed_at;
+        assert_eq!([since(Some(&pod)), since(None)], [lost.parse().ok(), written.parse().ok()]);
+    }
 }

@@ -41,7 +41,7 @@ pub(crate) enum BootstrapMode {
 pub(crate) struct Workload {
     /// Its spec digest.
     pub spec_digest: String,
-    /// When it was last written.
+    /// When it was last written, or the readiness of one of its pods last changed.
     pub changed_at: Option<Timestamp>,
     /// Whether all of its pods run the latest template and are ready.
     pub is_rolled: bool,

@@ -28,6 +28,14 @@ pub(super) fn unready_for(pod: &Pod, now: Timestamp) -> u64 {
     since.and_then(|since| u64::try_from(now.as_millisecond() - since.as_millisecond()).ok()).unwrap_or(0)
 }
 
+/// Returns when the pod was created, became ready or unready, or was deleted, whichever is latest.
+pub(super) fn readiness_changed_at(pod: &Pod) -> Option<Timestamp> {
+    let conditions = pod.status.iter().flat_map(|status| status.conditions.iter().flatten());
+    let ready = conditions.filter(|condition| condition.type_ == "Ready");
+    let times = ready.filter_map(|condition| condition.last_transition_time.as_ref());
+    times.chain(&pod.metadata.creation_timestamp).chain(&pod.metadata.deletion_timestamp).map(time_of).max()
+}
+
 /// Converts a time of the Kubernetes API, whose types use another version of jiff.
 pub(super) fn time_of(time: &Time) -> Timestamp {
     Timestamp::from_second(time.0.as_second()).unwrap_or_default()
