@@ -9,7 +9,7 @@ use k8s_openapi::api::authorization::v1::{
 use kube::api::PostParams;
 use kube::{Api, Client};
 use siltstone_access::Permission;
-use siltstone_access::kubernetes::{KubernetesNamespace, ReviewError, Reviews, User};
+use siltstone_access::kubernetes::{KubernetesNamespace, NODE_NAMESPACE, ReviewError, Reviews, User};
 
 /// The API server of the cluster in which this process runs.
 pub struct KubernetesReviews {
@@ -78,7 +78,7 @@ impl Reviews for KubernetesReviews {
                 .await
                 .map_err(explain)?
                 .status
-        } else if namespace.is_empty() {
+        } else if matches!(namespace, "" | NODE_NAMESPACE) {
             let review = LocalSubjectAccessReview { spec, ..LocalSubjectAccessReview::default() };
             Api::default_namespaced(self.client.clone())
                 .create(&PostParams::default(), &review)
@@ -111,7 +111,9 @@ fn check_conclusive(error: Option<String>) -> Result<(), ReviewError> {
 
 /// Maps a Siltstone permission to the Kubernetes permission that it requires.
 fn attributes(right: Permission, namespace: &str) -> ResourceAttributes {
+    let is_of_nodes = namespace == NODE_NAMESPACE;
     let (verb, group, resource, subresource) = match right {
+        Permission::Read if is_of_nodes => ("get", "", "nodes", Some("log")),
         Permission::Read => ("get", "", "pods", Some("log")),
         Permission::Write => ("create", "siltstone.dev", "lognamespaces", Some("entries")),
         Permission::Administer => ("update", "siltstone.dev", "lognamespaces", None),
@@ -122,7 +124,7 @@ fn attributes(right: Permission, namespace: &str) -> ResourceAttributes {
         group: Some(group.to_owned()),
         resource: Some(resource.to_owned()),
         subresource: subresource.map(str::to_owned),
-        namespace: Some(namespace.to_owned()),
+        namespace: (!is_of_nodes).then(|| namespace.to_owned()),
         ..ResourceAttributes::default()
     }
 }

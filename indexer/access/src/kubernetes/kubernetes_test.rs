@@ -57,6 +57,8 @@ impl Reviews for Fake {
         self.note(format!("may {name} {right:?} {namespace:?}")).await?;
         Ok(match name {
             "admin" => true,
+            "viewer" => right == Permission::Read && namespace != NODE_NAMESPACE,
+            "node-operator" => right == Permission::Read && namespace == NODE_NAMESPACE,
             "editor" => right == Permission::Administer && namespace == "shop",
             "eraser" => right == Permission::Delete && namespace == "shop",
             "system:serviceaccount:logging:shipper" => right == Permission::Write,
@@ -109,6 +111,25 @@ async fn user_reads_namespaces_with_pod_log_permission() {
         .await
         .unwrap();
     assert!(!alice.contains("shop"), "she has no right for everything");
+}
+
+#[tokio::test(start_paused = true)]
+async fn node_logs_need_their_own_permission() {
+    let (_, access) = access(true);
+    let requested = ["shop", "not.kubernetes", NODE_NAMESPACE];
+    for (user, expected) in [
+        ("viewer", [true, true, false]),
+        ("node-operator", [false, false, true]),
+        ("admin", [true; 3]),
+        ("alice", [true, false, false]),
+    ] {
+        let token = format!("kubectl:{user}");
+        let allowed = scope(&access, &token, Permission::Read, &requested).await.unwrap();
+        assert_eq!(requested.map(|name| allowed.contains(name)), expected, "{user}");
+        let caller = access.identify(&bearer(&token)).await.unwrap();
+        let everything = caller.namespaces(Permission::Read, AccessTarget::Everything).await.unwrap();
+        assert_eq!(everything.contains(NODE_NAMESPACE), user == "admin", "{user}");
+    }
 }
 
 #[tokio::test(start_paused = true)]

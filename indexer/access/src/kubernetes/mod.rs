@@ -10,7 +10,7 @@
 //!
 //! A cluster-wide RBAC permission applies to all log namespaces, including those that do not exist in
 //! Kubernetes. A permission in one Kubernetes namespace applies only to the logs that it owns, once the
-//! operator records owners (NS-3).
+//! operator records owners (NS-3). Reading [`NODE_NAMESPACE`] requires `get nodes/log` instead.
 //!
 //! Siltstone has no rules of its own here: permissions are managed with ordinary Roles and RoleBindings.
 
@@ -36,6 +36,9 @@ use std::sync::{Arc, OnceLock};
 
 /// The audience of tokens issued for Siltstone. Such a token cannot be used to call the API server.
 pub const AUDIENCE: &str = "siltstone";
+
+/// The namespace of node logs. No Kubernetes namespace can have this name.
+pub const NODE_NAMESPACE: &str = "kube.nodes";
 
 /// Maximum number of cached tokens, valid or invalid. Each takes about 500 bytes.
 const TOKENS_MAX: usize = 10_000;
@@ -162,7 +165,10 @@ impl Directory {
         permission: Permission,
         namespace: &str,
     ) -> Result<bool, AuthError> {
-        let owners = self.owners.get().filter(|owners| !namespace.is_empty() && owners.are_tracked());
+        let owners = self
+            .owners
+            .get()
+            .filter(|owners| !matches!(namespace, "" | NODE_NAMESPACE) && owners.are_tracked());
         let (name, is_tracked) = (original_namespace(namespace).to_owned(), owners.is_some());
         if !is_tracked && name != namespace {
             return Ok(false);
@@ -220,18 +226,28 @@ impl Caller for KubernetesCaller {
         permission: Permission,
         requested: AccessTarget<'_>,
     ) -> Result<NamespaceSet, AuthError> {
-        Ok(if self.directory.may(&self.user, permission, "").await? {
-            NamespaceSet::All
-        } else {
-            NamespaceSet::Only(match requested {
-                AccessTarget::Everything => BTreeSet::new(),
-                AccessTarget::Namespaces(names) => self.allowed(permission, names).await?,
-            })
-        })
+        let is_cluster_wide = self.directory.may(&self.user, permission, "").await?;
+        if is_cluster_wide && (permission != Permission::Read || self.may_read_nodes().await?) {
+            return Ok(NamespaceSet::All);
+        }
+        let AccessTarget::Namespaces(names) = requested else {
+            return Ok(NamespaceSet::Only(BTreeSet::new()));
+        };
+        let mut allowed =
+            if is_cluster_wide { names.clone() } else { self.allowed(permission, names).await? };
+        allowed.remove(NODE_NAMESPACE);
+        if permission == Permission::Read && names.contains(NODE_NAMESPACE) && self.may_read_nodes().await? {
+            allowed.insert(NODE_NAMESPACE.to_owned());
+        }
+        Ok(NamespaceSet::Only(allowed))
     }
 }
 
 impl KubernetesCaller {
+    async fn may_read_nodes(&self) -> Result<bool, AuthError> {
+        self.directory.may(&self.user, Permission::Read, NODE_NAMESPACE).await
+    }
+
     async fn allowed(
         &self,
         permission: Permission,
