@@ -4,7 +4,7 @@
 use async_trait::async_trait;
 use opentelemetry_proto::tonic::collector::logs::v1::logs_service_client::LogsServiceClient;
 use opentelemetry_proto::tonic::collector::logs::v1::{ExportLogsServiceRequest, ExportLogsServiceResponse};
-use opentelemetry_proto::tonic::common::v1::{AnyValue, KeyValue, any_value::Value as Any};
+use opentelemetry_proto::tonic::common::v1::{AnyValue, KeyValue, KeyValueList, any_value::Value as Any};
 use opentelemetry_proto::tonic::logs::v1::{LogRecord, ResourceLogs, ScopeLogs};
 use opentelemetry_proto::tonic::resource::v1::Resource;
 use prost::Message;
@@ -278,6 +278,83 @@ async fn per_record_namespaces_are_accepted_and_authorized() {
         (1, "web-1", "BackOff")
     );
     assert!(otlp.group().manifest().namespace_by_name("bank").is_none());
+}
+
+/// The managed collector's request for a state of an event in the shop, which it sees after `age_s` seconds.
+fn watched_event(object: &serde_json::Value, count: i64, age_s: u64) -> Request<ExportLogsServiceRequest> {
+    fn any(value: &serde_json::Value) -> Option<AnyValue> {
+        let Some(members) = value.as_object() else {
+            let number = value.as_i64().map(|number| AnyValue { value: Some(Any::IntValue(number)) });
+            return number.or_else(|| text(value.as_str()?));
+        };
+        let member = |(key, value): (&String, _)| KeyValue {
+            key: key.clone(),
+            value: any(value),
+            ..KeyValue::default()
+        };
+        let values = members.iter().map(member).collect();
+        Some(AnyValue { value: Some(Any::KvlistValue(KeyValueList { values })) })
+    }
+    let time = "2023-11-14T22:13:20Z";
+    let metadata = serde_json::json!({"namespace": "shop", "uid": object["name"],
+        "resourceVersion": count.to_string(), "creationTimestamp": time});
+    let event = serde_json::json!({"apiVersion": "v1", "kind": "Event", "metadata": metadata,
+        "type": "Warning", "involvedObject": object, "message": format!("probe failed {count}"),
+        "lastTimestamp": time, "count": count});
+    let record = LogRecord {
+        body: any(&serde_json::json!({"type": "ADDED", "object": event})),
+        observed_time_unix_nano: (1_700_000_000 + age_s) * 1_000_000_000,
+        ..LogRecord::default()
+    };
+    let mut request = by("admin", request(&[("k8s.namespace.name", "shop")], vec![record]));
+    request.metadata_mut().insert("siltstone-kubernetes-events", "true".parse().unwrap());
+    request
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_event_is_stored_in_its_own_namespace_under_its_workload() {
+    let otlp = OtlpServer::start().await;
+    let objects = [
+        ("Pod", "stock-78cdc4448f-x7k2p", "stock"),
+        ("ReplicaSet", "stock-78cdc4448f", "stock"),
+        ("Deployment", "stock", "stock"),
+        ("Job", "report-29456781", "report"),
+        ("Job", "migrate-3", "migrate-3"),
+        ("Pod", "debug", ""),
+    ];
+    for (count, (kind, name, _)) in (1..).zip(objects) {
+        let object = serde_json::json!({"kind": kind, "name": name, "namespace": "bank"});
+        LogsServiceClient::new(otlp.channel()).export(watched_event(&object, count, 0)).await.unwrap();
+    }
+    let rows = otlp.rows().await;
+    assert_eq!(
+        Vec::from_iter(rows.iter().map(|row| row.deployment.as_str())),
+        objects.map(|object| object.2)
+    );
+    assert_eq!((rows[0].pod.as_str(), rows[0].body.as_slice()), (objects[0].1, &b"probe failed 1"[..]));
+    assert!(otlp.group().manifest().namespace_by_name("bank").is_none());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_listing_of_events_stores_only_the_missing_ones() {
+    let otlp = OtlpServer::start().await;
+    let pod = serde_json::json!({"kind": "Pod", "name": "web-1"});
+    for (count, age_s) in [(1, 0), (2, 0), (2, 60), (3, 60), (3, 120)] {
+        LogsServiceClient::new(otlp.channel()).export(watched_event(&pod, count, age_s)).await.unwrap();
+    }
+    let bodies =
+        Vec::from_iter(otlp.rows().await.into_iter().map(|row| String::from_utf8(row.body).unwrap()));
+    assert_eq!(bodies, ["probe failed 1", "probe failed 2", "probe failed 3"]);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_sender_with_a_queue_retries_while_its_token_is_invalid() {
+    let otlp = OtlpServer::start().await;
+    let mut request = by("expired", shop("a"));
+    request.metadata_mut().insert("siltstone-queue", "node".parse().unwrap());
+    let status = LogsServiceClient::new(otlp.channel()).export(request).await.unwrap_err();
+    assert_eq!(status.code(), Code::Unavailable, "{status:?}");
+    assert_eq!(otlp.rejections("admin").await.len(), 1, "the status reports it");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

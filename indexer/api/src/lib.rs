@@ -372,6 +372,7 @@ fn services(
             let otlp = OtlpReceiver {
                 ingest,
                 metadata,
+                views: backend.views.clone(),
                 authenticator: authenticator.clone(),
                 mapping,
                 namespaces,

@@ -10,7 +10,7 @@ use siltstone_format::manifest::{NAMESPACE_NAME_LEN_MAX, is_namespace_name};
 pub(crate) const TENANT_HEADER: &str = "x-scope-orgid";
 
 /// Names the queue that a sender shares between namespaces.
-const QUEUE_HEADER: &str = "siltstone-queue";
+pub(crate) const QUEUE_HEADER: &str = "siltstone-queue";
 
 /// The attribute that retains a namespace which is not a valid name, such as `AWS/EC2`.
 const REPLACED_NAMESPACE: &str = "namespace_extracted";
@@ -116,7 +116,7 @@ impl WriteOrigin {
     pub(crate) fn of_queue(headers: &HeaderMap, body: &[u8]) -> Self {
         let queue = headers.get(QUEUE_HEADER).map(|name| digest_of(&[name.as_bytes()]));
         Self {
-            queued: queue.map(|queue| QueuedRequest { queue, digest: digest_of(&[body]) }),
+            queued: queue.map(|queue| QueuedRequest { queue, digest: digest_of(&[body]), bytes: body.len() }),
             ..Self::default()
         }
     }

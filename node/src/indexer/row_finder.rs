@@ -24,7 +24,7 @@ impl RowFinder for ViewRowFinder {
             let search = move || {
                 view.namespaces
                     .first()
-                    .map_or(Ok(Vec::new()), |view| rows_with_values(view, attribute, values))
+                    .map_or(Ok(Vec::new()), |view| rows_with_values(view, attribute, values, None))
             };
             usage::spawn_blocking(search).await.map_err(ReadError::from)?
         };

@@ -13,6 +13,10 @@ use std::time::Duration;
 const QUEUE_REQUESTS_MAX: usize = 800;
 const NAMESPACE_REQUESTS_MAX: usize = 600;
 
+/// The most bytes in a queue's deferred requests. They stay in that queue, and the managed collector stops
+/// reading all namespaces at about twice as many.
+const QUEUE_BYTES_MAX: usize = 96 << 20;
+
 /// The most deferred namespaces in all requests, which bounds the memory.
 const RECORDS_MAX: usize = 1 << 16;
 
@@ -36,6 +40,7 @@ pub(crate) struct QueuedRequest {
     /// The digest of the queue's name, and that of the body.
     pub(crate) queue: u128,
     pub(crate) digest: u128,
+    pub(crate) bytes: usize,
 }
 
 /// The deferred requests of all queues.
@@ -58,6 +63,7 @@ type Queue = BTreeMap<u128, DeferredRequest>;
 struct DeferredRequest {
     /// The time of the last attempt.
     seen_ms: i64,
+    bytes: usize,
     /// The namespaces that wait for a limit.
     names: BTreeSet<String>,
     /// Whether an attempt has stored the other namespaces.
@@ -109,13 +115,14 @@ impl DeferredRequests {
         if known.is_some_and(|known| known.names.contains(name)) {
             return true;
         }
-        let has_room = (known.is_some() || queue.len() < QUEUE_REQUESTS_MAX)
+        let bytes = request.bytes + queue.values().map(|known| known.bytes).sum::<usize>();
+        let has_room = (known.is_some() || queue.len() < QUEUE_REQUESTS_MAX && bytes <= QUEUE_BYTES_MAX)
             && state.records < RECORDS_MAX
             && queue.values().filter(|known| known.names.contains(name)).count() < NAMESPACE_REQUESTS_MAX;
         if has_room {
             let known = state.queues.entry(key).or_default().entry(request.digest).or_default();
             known.names.insert(name.to_owned());
-            known.seen_ms = now_ms;
+            (known.seen_ms, known.bytes) = (now_ms, request.bytes);
             state.records += 1;
         }
         has_room
@@ -154,10 +161,18 @@ mod tests {
     }
 
     #[test]
+    fn large_requests_cannot_fill_the_senders_queue() {
+        let deferred = DeferredRequests::default();
+        let request = |digest| QueuedRequest { queue: 1, digest, bytes: 4 << 20 };
+        let reserved = (0..100).filter(|digest| deferred.reserve("collector", request(*digest), "pay", 0));
+        assert_eq!(reserved.count(), 24);
+    }
+
+    #[test]
     fn queue_and_namespace_have_bounded_deferred_requests() {
         let deferred = DeferredRequests::default();
         let defer = |queue, digest, name: &str, now_ms| {
-            deferred.reserve("collector", QueuedRequest { queue, digest }, name, now_ms)
+            deferred.reserve("collector", QueuedRequest { queue, digest, bytes: 1 }, name, now_ms)
         };
         assert_eq!((0..1_000).filter(|digest| defer(1, *digest, "pay", 0)).count(), NAMESPACE_REQUESTS_MAX);
         let others = (1_000..2_000).filter(|digest| defer(1, *digest, "shop", 0)).count();
@@ -165,7 +180,7 @@ mod tests {
         assert!(defer(1, 0, "pay", 0), "a retry keeps its place");
         assert!(defer(2, 0, "pay", 0), "another queue has its own places");
 
-        let request = QueuedRequest { queue: 1, digest: 1 };
+        let request = QueuedRequest { queue: 1, digest: 1, bytes: 1 };
         assert_eq!(deferred.left("collector", request, 0), None, "a failed attempt is repeated as a whole");
         deferred.defer("collector", request, BTreeSet::from(["pay".to_owned()]));
         assert_eq!(deferred.left("collector", request, 0), Some(BTreeSet::from(["pay".to_owned()])));

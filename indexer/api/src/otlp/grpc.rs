@@ -8,7 +8,7 @@ use super::{OtlpReceiver, failure::Encoding};
 use crate::caller::AuthenticatedCaller;
 use crate::meter::BodyMemory;
 use crate::raw_call::{RawResponse, serve_raw};
-use crate::tenant::WriteOrigin;
+use crate::tenant::{QUEUE_HEADER, WriteOrigin};
 use axum::http::{Request, Response};
 use bytes::Bytes;
 use futures::future::BoxFuture;
@@ -17,10 +17,10 @@ use prost::Message;
 use std::convert::Infallible;
 use std::sync::Arc;
 use std::task::{Context, Poll};
-use tonic::Status;
 use tonic::body::Body;
 use tonic::codegen::Service;
 use tonic::server::NamedService;
+use tonic::{Code, Status};
 
 /// The service's only method.
 const EXPORT: &str = "/opentelemetry.proto.collector.logs.v1.LogsService/Export";
@@ -62,8 +62,13 @@ async fn handle(otlp: OtlpReceiver, request: Request<Body>) -> Response<Body> {
     };
     // On success, the status is in the trailers.
     let Some(status) = Status::from_header_map(response.headers()) else { return response };
+    let is_unauthenticated = status.code() == Code::Unauthenticated;
     let failure = RequestFailure::from(status);
     otlp.note(&headers, &failure).await;
+    // A token can expire during an outage of the API server, and the sender would drop its whole queue.
+    if is_unauthenticated && headers.contains_key(QUEUE_HEADER) {
+        return RequestFailure::unavailable(failure.message().to_owned()).into_status().into_http();
+    }
     failure.into_status().into_http()
 }
 

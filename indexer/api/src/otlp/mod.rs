@@ -5,6 +5,7 @@
 
 mod decompress;
 mod deferred;
+mod events;
 mod failure;
 mod grpc;
 mod http;
@@ -58,6 +59,7 @@ const AHEAD_NS_MAX: i64 = 24 * 3_600 * 1_000_000_000;
 pub(super) struct OtlpReceiver {
     pub(super) ingest: Ingest,
     pub(super) metadata: Arc<dyn MetadataClient>,
+    pub(super) views: siltstone_search::view::Views,
     pub(super) authenticator: Arc<dyn Authenticator>,
     pub(super) mapping: OtlpMapping,
     pub(super) namespaces: NamespacePolicy,
@@ -87,7 +89,7 @@ impl OtlpReceiver {
         };
         // The copies of a resource's attributes typically take as much as its records.
         let mut memory = reserve_decoded(&self.ingest, memory, &body, bytes, bytes).await?;
-        let resources = decoded(encoding, body)?.resource_logs;
+        let resources = self.prepare_events(caller, headers, decoded(encoding, body)?.resource_logs).await;
         let arrivals = arrivals_of(resources, self.mapping, self.ingest.now_ns(), &mut memory)?;
         Ok(response_of(&self.write(caller, headers, origin, arrivals, memory).await?))
     }

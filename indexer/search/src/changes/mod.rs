@@ -44,5 +44,5 @@ pub use surprise::{ChangeAssessment, ChangeKind, compare, traffic_factor};
 pub(crate) use suspects::diagnose;
 pub use suspects::{Diagnosis, Suspect};
 pub use variants::{GroupTemplate, group_variants};
-pub use workload::{NameSource, Workload};
-pub(crate) use workload::{having, workload_of_pod};
+pub(crate) use workload::having;
+pub use workload::{NameSource, Workload, workload_of_pod};

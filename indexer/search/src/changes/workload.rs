@@ -87,7 +87,8 @@ pub(crate) fn having(field: Field, value: Option<&str>) -> Expr {
 }
 
 /// Removes what the controllers of Kubernetes append to a workload's name.
-pub(crate) fn workload_of_pod(pod: &str) -> &str {
+#[must_use]
+pub fn workload_of_pod(pod: &str) -> &str {
     let is_number = |text: &str| text.bytes().all(|byte| byte.is_ascii_digit());
     match pod.rsplit_once('-') {
         Some((rest, end)) if end.len() == 5 && end.chars().all(|letter| NAME_ALPHABET.contains(letter)) => {
