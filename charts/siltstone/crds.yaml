@@ -252,7 +252,7 @@ spec:
                     nullable: true
                     type: string
                   resources:
-                    description: "Compute resources of each collector. Default: requests of 50m CPU and 100Mi of memory, and a memory\nlimit of 800Mi."
+                    description: "Compute resources of each collector. Default: requests of 50m CPU and 100Mi of memory, and a memory\nlimit of 800Mi. The queue holds a quarter of the memory limit."
                     nullable: true
                     properties:
                       limits:
@@ -1207,7 +1207,7 @@ spec:
                     - message: "must be a whole number followed by Mi, Gi or Ti, such as 20Gi, or 0"
                       rule: "self.matches('^(0|[1-9][0-9]*(Mi|Gi|Ti))$')"
                   defaultNamespace:
-                    description: "Namespace for OTLP, Loki and Elasticsearch records that have no valid one, such as node logs. Default:\nkube-system with spec.collector; otherwise they are rejected."
+                    description: "Namespace for OTLP, Loki and Elasticsearch records that have no valid one, such as node logs. Default:\nkube.nodes with spec.collector; otherwise they are rejected."
                     maxLength: 63
                     nullable: true
                     type: string

@@ -11,6 +11,7 @@ mod authority;
 mod bulk_import;
 mod changes;
 mod cloud_stores;
+mod collector;
 mod completions;
 mod costs;
 mod delete_api;

@@ -3,8 +3,7 @@
 # The object store keeps a single copy on one volume. In production, use another store (s3.yaml).
 apiVersion: v1
 kind: Namespace
-# The collector mounts directories of the node, which the baseline and restricted Pod Security levels forbid.
-metadata: {name: obs, labels: {pod-security.kubernetes.io/enforce: privileged}}
+metadata: {name: obs, labels: {pod-security.kubernetes.io/enforce: baseline}}
 ---
 apiVersion: siltstone.dev/v1alpha1
 kind: SearchCluster

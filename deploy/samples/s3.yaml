@@ -6,8 +6,7 @@
 # For EKS Pod Identity, remove serviceAccountAnnotations and associate the role with the service accounts logs-metadata and logs-indexer.
 apiVersion: v1
 kind: Namespace
-# The collector mounts directories of the node. Without spec.collector, remove the label.
-metadata: {name: obs, labels: {pod-security.kubernetes.io/enforce: privileged}}
+metadata: {name: obs, labels: {pod-security.kubernetes.io/enforce: baseline}}
 ---
 apiVersion: siltstone.dev/v1alpha1
 kind: SearchCluster

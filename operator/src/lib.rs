@@ -31,7 +31,7 @@ mod reviews;
 mod run;
 mod watched;
 
-pub use cluster::{COLLECTOR_IMAGE, names};
+pub use cluster::names;
 pub use lease::LeaseError;
 pub use reviews::KubernetesReviews;
 pub use run::{OperatorArgs, OperatorCommand, OperatorError, run};

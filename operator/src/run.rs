@@ -46,6 +46,9 @@ pub struct OperatorArgs {
     /// names.
     #[arg(long, env = "SILTSTONE_LEASE", value_name = "NAME", default_value = "siltstone-operator")]
     pub lease: String,
+    /// Run the collectors of `spec.collector`, in the namespace that the chart creates for them.
+    #[arg(long, env = "SILTSTONE_COLLECTORS")]
+    pub collectors: bool,
     /// Omit user and group IDs from pods, because the platform assigns them (OpenShift).
     #[arg(long, env = "SILTSTONE_ASSIGNED_USER_IDS")]
     pub assigned_user_ids: bool,
@@ -167,7 +170,8 @@ async fn run_here(args: OperatorArgs, out: &mut (dyn Write + Send)) -> Result<()
         leadership.acquire().await;
         tracing::info!(identity, namespace, "acquired the lease; this operator is now the leader");
         metrics.lead();
-        let (watched, wakes) = WatchCaches::start(&client, args.watch_namespace.as_deref(), &metrics);
+        let (watched, wakes) =
+            WatchCaches::start(&client, args.watch_namespace.as_deref(), args.collectors, &metrics);
         let context = Context {
             watched,
             writer: Writer { client: calls.clone(), metrics: metrics.clone() },

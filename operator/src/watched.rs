@@ -4,7 +4,7 @@
 //! Secrets are not watched. The operator reads a cluster's Secrets by name and caches no others
 //! (`cluster::certify`).
 
-use crate::cluster::names::{NAMESPACE, ResourceNames, SELECTOR};
+use crate::cluster::names::{COLLECTOR_NAMESPACE, NAMESPACE, ResourceNames, SELECTOR};
 use crate::crd::{ClusterLogIndex, LogIndex, LogNamespace, SearchCluster};
 use crate::metrics::Metrics;
 use futures::StreamExt;
@@ -44,7 +44,9 @@ pub(crate) struct WatchCaches {
     pub(crate) cluster_indexes: Option<Store<ClusterLogIndex>>,
     /// Only used for warnings, so not part of [`ready`](Self::ready) either.
     pub(crate) nodes: Store<Node>,
-    /// Nor is this: without it, an unchanged DaemonSet is merely applied again.
+    /// Nor are these. `None` if the operator may not run collectors.
+    pub(crate) collectors: Option<Store<DaemonSet>>,
+    /// The collectors of earlier releases, which are deleted.
     pub(crate) daemon_sets: Store<DaemonSet>,
     pub(crate) stateful_sets: Store<StatefulSet>,
     pub(crate) deployments: Store<Deployment>,
@@ -77,6 +79,7 @@ impl WatchCaches {
     pub(crate) fn start(
         client: &Client,
         namespace: Option<&str>,
+        runs_collectors: bool,
         metrics: &Arc<Metrics>,
     ) -> (Self, ReconcileTriggers) {
         let (wakes, woken) = mpsc::unbounded();
@@ -106,6 +109,9 @@ impl WatchCaches {
             indexes,
             cluster_indexes,
             nodes: follower.nodes(),
+            collectors: runs_collectors.then(|| {
+                follower.follow(Api::namespaced(client.clone(), COLLECTOR_NAMESPACE), ours(), cluster_of)
+            }),
             daemon_sets: follower.follow(follower.api(), ours(), cluster_of),
             stateful_sets: follower.follow(follower.api(), ours(), cluster_of),
             deployments: follower.follow(follower.api(), ours(), cluster_of),
@@ -279,7 +285,8 @@ fn cluster_of<K: Resource<DynamicType = ()>>(object: &K) -> Vec<ObjectRef<Search
 /// Returns the names of the cluster that an object belongs to.
 fn names_of<K: Resource<DynamicType = ()>>(object: &K) -> Option<ResourceNames> {
     let cluster = object.labels().get("app.kubernetes.io/instance")?.clone();
-    let namespace = object.namespace().or_else(|| object.labels().get(NAMESPACE).cloned())?;
+    let namespace = object.namespace().filter(|namespace| namespace != COLLECTOR_NAMESPACE);
+    let namespace = namespace.or_else(|| object.labels().get(NAMESPACE).cloned())?;
     Some(ResourceNames { namespace, cluster })
 }
 

@@ -46,6 +46,8 @@ pub(crate) fn check(nodes: &Nodes) -> Result<()> {
             &mut nodes
                 .command("helm", &[&["template", "some", CHART, "--namespace=default"], values].concat()),
         )?;
+        // A dry run does not create the chart's namespace.
+        let made = made.replace("namespace: siltstone-collectors", "namespace: default");
         nodes.would_take(&made).context(format!("apply the chart with {values:?}"))?;
     }
     let monitored = stdout_of(&mut nodes.command("helm", &["template", "some", CHART, MONITORED]))?;
@@ -96,8 +98,7 @@ pub(crate) fn check_samples(nodes: &Nodes) -> Result<()> {
     for name in SAMPLES {
         let sample = std::fs::read_to_string(root().join("deploy/samples").join(name))
             .context(format!("read {name}"))?;
-        let has_label = sample.contains("pod-security.kubernetes.io/enforce: privileged");
-        ensure!(has_label || name != "s3.yaml", "{name} removes the label that the collector needs");
+        ensure!(!sample.contains("enforce: privileged"), "{name} lets editors mount the nodes' directories");
         // Use a different namespace than the quickstart's cluster, whose bucket is immutable.
         let sample = ["obs", "payments"].iter().fold(sample, |sample, namespace| {
             sample.replace(&format!("namespace: {namespace}}}"), &format!("namespace: {SAMPLES_NAMESPACE}}}"))

@@ -3,13 +3,18 @@
 use crate::connection::Server;
 use crate::failure::{Context, Result, ensure};
 use crate::images::SHELL;
+use crate::nodes::Nodes;
 use crate::quickstart::{CLUSTER, NAMESPACE, Quickstart};
+use crate::soak::count;
 use crate::users::{READ, somebody};
 use crate::wait::{LONG, until};
-use serde_json::{Value, json};
+use serde_json::json;
+use siltstone_access::kubernetes::NODE_NAMESPACE;
 use siltstone_client::Client;
 use siltstone_core::{Clock, SystemClock};
+use siltstone_operator::names::COLLECTOR_NAMESPACE;
 use siltstone_proto::v1::{Order, QuerySpec, SearchRequest};
+use tonic::Code;
 
 const PANIC: &str =
     "panic: no route\n\ngoroutine 1 [running]:\nmain.(*T).f(0x0, {0x4a, 0x1})\n\t/src/main.go:9 +0x1d";
@@ -42,27 +47,19 @@ pub(crate) async fn check(quickstart: Quickstart<'_>, server: &Server) -> Result
     finds(&reader, "mail", "deployment:mailer container:main", &["sent to [email]", EXCEPTION, PANIC])
         .await?;
     finds(&reader, "mail", "severity>=error", &[EXCEPTION, PANIC]).await?;
-    let token = somebody(nodes, &nodes.client().await?, "reader", "kube-system", &[READ]).await?;
-    let node_lines = "deployment:node k8s.node.name:*";
-    let of_nodes = server.connect(&token).await?;
-    finds(&of_nodes, "kube-system", node_lines, &["kernel: link is up"; 3]).await?;
+    check_node_logs(nodes, server).await?;
     nodes.kubectl(&["delete", "deployment/mailer", "-n", "mail"])?;
-    // The collector skips events from before its election.
-    let time = jiff::Timestamp::from_second(SystemClock.now_ms() / 1_000 + 300).context("read the time")?;
-    let time = time.to_string();
-    let event = |namespace: &str, object: Value| {
-        json!({"apiVersion": "v1", "kind": "Event", "metadata": {"name": "full", "namespace": namespace},
-            "involvedObject": object, "type": "Warning", "message": "volume is full", "lastTimestamp": time})
-    };
-    let pod = json!({"kind": "Pod", "name": "gone", "namespace": "mail"});
-    nodes.apply(&json!([event("mail", pod), event("default", json!({"kind": "Node", "name": "gone"}))]))?;
-    finds(&reader, "mail", "pod:gone", &["volume is full"]).await?;
-    finds(&of_nodes, "kube-system", "\"volume is full\"", &["volume is full"]).await?;
+    check_events(nodes, server, &reader).await?;
     let are_ready = async || {
         let collectors = quickstart.status("collectors")?;
         Ok(collectors.split_once('/').filter(|(ready, desired)| ready == desired).map(drop))
     };
     until("the status reports all collectors as ready", LONG, are_ready).await?;
+
+    let root_pod = r#"{"spec": {"volumes": [{"name": "root", "hostPath": {"path": "/"}}]}}"#;
+    let run = ["run", "root", "-n", NAMESPACE, "--image", SHELL, "--dry-run=server", "--overrides", root_pod];
+    let outcome = nodes.kubectl(&run).unwrap_or_else(|error| error.to_string());
+    ensure!(outcome.contains("violates PodSecurity"), "a pod that mounts the node: {outcome}");
 
     let edit = ["patch", "get"].map(|verb| (verb, "siltstone.dev", "searchclusters"));
     somebody(nodes, &nodes.client().await?, "editor", NAMESPACE, &edit).await?;
@@ -76,6 +73,60 @@ pub(crate) async fn check(quickstart: Quickstart<'_>, server: &Server) -> Result
     until("an editor changes other fields", LONG, async || patch(r#"{"paused": true}"#).map(Some)).await?;
     let outcome = patch(r#"{"collector": {"image": "other:1"}}"#).unwrap_or_else(|error| error.to_string());
     ensure!(outcome.contains("requires permission to get pods/log"), "an editor's change: {outcome}");
+    Ok(())
+}
+
+/// Connects as a new ServiceAccount that has a ClusterRole in all namespaces.
+async fn cluster_wide_user(nodes: &Nodes, server: &Server, role: &str) -> Result<Client> {
+    let name = role.replace(':', "-");
+    let token = somebody(nodes, &nodes.client().await?, &name, "staff", &[]).await?;
+    let (role, account) = (format!("--clusterrole={role}"), format!("--serviceaccount=staff:{name}"));
+    nodes.kubectl(&["create", "clusterrolebinding", &format!("staff-{name}"), &role, &account])?;
+    server.connect(&token).await
+}
+
+async fn check_node_logs(nodes: &Nodes, server: &Server) -> Result<()> {
+    let node_lines = "deployment:node k8s.node.name:*";
+    let operator = cluster_wide_user(nodes, server, "system:kubelet-api-admin").await?;
+    finds(&operator, NODE_NAMESPACE, node_lines, &["kernel: link is up"; 3]).await?;
+    let viewer = cluster_wide_user(nodes, server, "view").await?;
+    finds(&viewer, "*", "deployment:mailer sent", &["sent to [email]"]).await?;
+    let (everywhere, by_name) =
+        (count(&viewer, "*", node_lines).await, count(&viewer, NODE_NAMESPACE, node_lines).await);
+    ensure!(
+        (everywhere, by_name) == (Ok(0), Err(Code::PermissionDenied)),
+        "the role view finds node logs: {everywhere:?}, {by_name:?}"
+    );
+    Ok(())
+}
+
+/// Events are stored once and in their own namespace, also if no collector is elected when they occur.
+async fn check_events(nodes: &Nodes, server: &Server, reader: &Client) -> Result<()> {
+    let time = jiff::Timestamp::from_second(SystemClock.now_ms() / 1_000).context("read the time")?;
+    let time = format!("{time:.6}");
+    // With an eventTime, Kubernetes accepts an object of another namespace.
+    let event = |name: &str, count: usize| {
+        json!([{"apiVersion": "v1", "kind": "Event", "metadata": {"name": name, "namespace": "mail"},
+            "involvedObject": {"kind": "Pod", "name": "relay-78cdc4448f-x7k2p", "namespace": "shop"},
+            "type": "Warning", "message": format!("probe {name} failed {count}"), "count": count,
+            "eventTime": time, "reason": "Unhealthy", "action": "Probe",
+            "reportingComponent": "example.com/test", "reportingInstance": "test"}])
+    };
+    let query = "deployment:relay severity>=warn probe";
+    let early = ["probe early failed 1", "probe early failed 2", "probe early failed 3"];
+    for count in 1..=3 {
+        nodes.apply(&event("early", count))?;
+        finds(reader, "mail", query, &early[..count]).await?;
+    }
+
+    // The Lease names a deleted collector until it expires. The listing is in the order of the names.
+    nodes.kubectl(&["delete", "pods", "--all", "-n", COLLECTOR_NAMESPACE])?;
+    nodes.apply(&event("late", 1))?;
+    finds(reader, "mail", "probe late", &["probe late failed 1"]).await?;
+    let victim = somebody(nodes, &nodes.client().await?, "reader", "shop", &[READ]).await?;
+    let victim = server.connect(&victim).await?;
+    let counts = [count(reader, "mail", query).await, count(&victim, "shop", query).await];
+    ensure!(counts == [Ok(4), Ok(0)], "the events in their own and their object's namespace: {counts:?}");
     Ok(())
 }
 

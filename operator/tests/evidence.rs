@@ -15,7 +15,13 @@ const QUESTIONS: [&[&str]; 6] = [
         "--tail=80",
     ],
     &["logs", "--namespace=obs", "--selector=app.kubernetes.io/name=siltstone", "--prefix", "--tail=40"],
-    &["logs", "--namespace=obs", "--selector=app.kubernetes.io/component=collector", "--prefix", "--tail=20"],
+    &[
+        "logs",
+        "--namespace=siltstone-collectors",
+        "--selector=app.kubernetes.io/component=collector",
+        "--prefix",
+        "--tail=20",
+    ],
 ];
 
 /// Only the end of long output is useful.

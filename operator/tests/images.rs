@@ -2,7 +2,6 @@
 
 use crate::failure::{Context, Result, ensure};
 use crate::nodes::{Nodes, root, stdout_of};
-use siltstone_operator::COLLECTOR_IMAGE;
 use std::path::PathBuf;
 use std::process::Command;
 
@@ -60,7 +59,13 @@ pub(crate) fn make(nodes: &Nodes) -> Result<()> {
         nodes.load_programs(SHELL, &[])?;
     }
     let collector = stdout_of(&mut Command::new(root().join("operator/tests/collector/build")))?;
-    nodes.load_programs(COLLECTOR_IMAGE, &[&format!("{}:/otelcol-k8s", collector.trim())])?;
+    // Under any other name than the operator's default, no collector starts.
+    let version = stdout_of(Command::new(collector.trim()).arg("--version"))?;
+    let version = version.split_whitespace().last().context("the collector printed no version")?;
+    nodes.load_programs(
+        &format!("otel/opentelemetry-collector-k8s:{version}"),
+        &[&format!("{}:/otelcol-k8s", collector.trim())],
+    )?;
     let tools = stdout_of(Command::new("sh").arg(root().join("xtask/scripts/test-tools.sh")))?;
     let tool = |name: &str| {
         tools

@@ -42,6 +42,9 @@ spec:
             {{- with .Values.watchNamespace }}
             - {name: SILTSTONE_WATCH_NAMESPACE, value: {{ . | quote }}}
             {{- end }}
+            {{- if include "siltstone.collectors" . }}
+            - {name: SILTSTONE_COLLECTORS, value: "true"}
+            {{- end }}
             - {name: SILTSTONE_LEASE, value: {{ include "siltstone.lease" . | quote }}}
             {{- if include "siltstone.assignedUserIds" . }}
             - {name: SILTSTONE_ASSIGNED_USER_IDS, value: "true"}

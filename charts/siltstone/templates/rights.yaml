@@ -44,7 +44,8 @@ rules:
   # Required to set blocking owner references where the API server enforces that permission.
   - {apiGroups: [siltstone.dev], resources: [searchclusters/finalizers], verbs: [update]}
   - {apiGroups: [apps], resources: [deployments, statefulsets], verbs: [get, list, watch, create, patch, delete]}
-  - {apiGroups: [apps], resources: [daemonsets], verbs: [get, list, watch, delete{{ if include "siltstone.collectors" . }}, create, patch{{ end }}]}
+  # Earlier releases ran the collector in the cluster's namespace.
+  - {apiGroups: [apps], resources: [daemonsets], verbs: [get, list, watch, delete]}
   - {apiGroups: [""], resources: [pods], verbs: [get, list, watch, create, patch, delete]}
   - {apiGroups: [""], resources: [configmaps, persistentvolumeclaims, serviceaccounts, services], verbs: [get, list, watch, create, patch]}
   - {apiGroups: [policy], resources: [poddisruptionbudgets], verbs: [get, list, watch, create, patch]}
@@ -96,29 +97,6 @@ metadata:
   labels: {{- include "siltstone.labels" . | nindent 4 }}
 rules:
   - {apiGroups: [authentication.k8s.io], resources: [tokenreviews], verbs: [create]}
-{{- if include "siltstone.collectors" . }}
----
-# Lets a collector write the logs of all namespaces, and read workload names and events.
-apiVersion: rbac.authorization.k8s.io/v1
-kind: ClusterRole
-metadata:
-  name: siltstone-managed-collector
-  annotations: {helm.sh/resource-policy: keep}
-  labels: {{- include "siltstone.labels" . | nindent 4 }}
-rules:
-  - {apiGroups: [siltstone.dev], resources: [lognamespaces/entries], verbs: [create]}
-  - {apiGroups: [""], resources: [pods, namespaces, events], verbs: [get, list, watch]}
----
-# Lets the collectors elect the one that sends events. It is bound in their namespace only.
-apiVersion: rbac.authorization.k8s.io/v1
-kind: ClusterRole
-metadata:
-  name: siltstone-collector-lease
-  annotations: {helm.sh/resource-policy: keep}
-  labels: {{- include "siltstone.labels" . | nindent 4 }}
-rules:
-  - {apiGroups: [coordination.k8s.io], resources: [leases], verbs: [get, create, update]}
-{{- end }}
 {{- end }}
 ---
 # Lets the operator bind these roles, and no others, to the pods of each search cluster, and notice deleted and recreated namespaces.
@@ -130,9 +108,6 @@ metadata:
 rules:
   - {apiGroups: [rbac.authorization.k8s.io], resources: [clusterrolebindings], verbs: [get, list, watch, create, patch, delete]}
   - {apiGroups: [rbac.authorization.k8s.io], resources: [clusterroles], resourceNames: [siltstone-indexer, siltstone-token-reviewer], verbs: [bind]}
-  {{- if include "siltstone.collectors" . }}
-  - {apiGroups: [rbac.authorization.k8s.io], resources: [clusterroles], resourceNames: [siltstone-managed-collector, siltstone-collector-lease], verbs: [bind]}
-  {{- end }}
   - {apiGroups: [""], resources: [namespaces], verbs: [get, list, watch]}
   # The status reports a lost node, and a quorum in one zone.
   - {apiGroups: [""], resources: [nodes], verbs: [list, watch]}

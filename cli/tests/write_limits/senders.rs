@@ -112,6 +112,7 @@ fn managed_collector_delays_only_the_limited_namespace_and_stores_what_exceeds_i
     (exporter["endpoint"], exporter["tls"]) = (json!(server.grpc.to_string()), json!({"insecure": true}));
     assert!(exporter["sending_queue"]["num_consumers"].as_u64() > Some(800), "the most deferred requests");
     let batch = &mut exporter["sending_queue"]["batch"];
+    batch["sizer"] = json!("items");
     (batch["flush_timeout"], batch["min_size"], batch["max_size"]) = (json!("50ms"), json!(7), json!(7));
     let (log, config) = (dir.path().join("web.log"), dir.path().join("collector.yaml"));
     // One receiver emits both namespaces together, so some batches are mixed.

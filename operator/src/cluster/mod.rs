@@ -41,7 +41,6 @@ pub(crate) mod write_limits;
 
 pub(crate) use amounts::{bytes_of, short_number};
 pub(crate) use apply::{Writer, kube_error_text};
-pub use build::COLLECTOR_IMAGE;
 pub(crate) use build::{Kind, PEER_PORT};
 pub(crate) use platform::Platform;
 pub(crate) use reconcile::{Context, ReconcileError, forget, reconcile};

@@ -13,7 +13,7 @@ pub const MEMBER: &str = "siltstone.dev/member";
 pub const LEFT: &str = "siltstone.dev/left";
 /// The label of a volume into which a backup is restored.
 pub const RESTORING: &str = "siltstone.dev/restoring";
-/// The label with a cluster's Kubernetes namespace, on cluster-scoped objects.
+/// The label with a cluster's Kubernetes namespace, on objects outside of it.
 pub const NAMESPACE: &str = "siltstone.dev/namespace";
 /// The annotation with the name of a backup.
 pub const BACKUP: &str = "siltstone.dev/backup";
@@ -23,6 +23,9 @@ pub const SPEC_DIGEST: &str = "siltstone.dev/asked";
 pub const CHANGED_AT: &str = "siltstone.dev/changed-at";
 /// Changing this annotation on a SearchCluster restarts all of its pods with the latest templates.
 pub const RESTART: &str = "siltstone.dev/restart";
+
+/// The Kubernetes namespace of all collectors, which the chart creates.
+pub const COLLECTOR_NAMESPACE: &str = "siltstone-collectors";
 
 /// Selects the objects of all clusters.
 pub const SELECTOR: &str = "app.kubernetes.io/managed-by=siltstone-operator";
@@ -140,6 +143,20 @@ impl ResourceNames {
     #[must_use]
     pub fn of_component(&self, component: Component) -> String {
         format!("{}-{}", self.cluster, component.as_str())
+    }
+
+    /// The DaemonSet and Lease of the collectors. A namespace has no dot, so the name is unique.
+    #[must_use]
+    pub fn collector(&self) -> String {
+        format!("{}.{}", self.namespace, self.cluster)
+    }
+
+    /// The labels that select the collectors in [`COLLECTOR_NAMESPACE`].
+    #[must_use]
+    pub fn collector_selector(&self) -> Value {
+        let mut labels = self.selector(Component::Collector);
+        labels[NAMESPACE] = json!(self.namespace);
+        labels
     }
 
     /// The Secret with the certificate for all ports.

@@ -3,8 +3,9 @@
 use super::act::StepExecutor;
 use super::apply::{Writer, kube_error_text};
 use super::backups::backups_state;
-use super::build::{Kind, Object, collector, parts, policies};
+use super::build::{Kind, Object, parts, policies};
 use super::certify::{Certified, certify};
+use super::collector;
 use super::dereference::{ClusterObservation, dereference, is_starting_on_node, members};
 use super::diagnose::{EventCache, diagnose};
 use super::names::{Component, MANAGER, ResourceNames};
@@ -23,7 +24,6 @@ use crate::watched::{WatchCaches, of_cluster};
 use jiff::{SignedDuration, Timestamp};
 use kube::api::{Patch, PatchParams};
 use kube::runtime::controller::Action;
-use kube::runtime::reflector::ObjectRef;
 use kube::{Api, ResourceExt};
 use parking_lot::Mutex;
 use serde_json::json;
@@ -292,7 +292,7 @@ pub(crate) async fn reconcile(
     let status = SearchClusterStatus {
         gpu_pool: gpu_pool.summary,
         backups,
-        collectors: super::collector::summary(&context.watched, &names, context.now(), &mut warnings),
+        collectors: collector::summary(&cluster, &context.watched, context.now(), &mut warnings),
         ..status(&cluster, &outcome, context.now())
     };
     warnings.extend(settings_warnings);
@@ -336,14 +336,11 @@ async fn write_parts(
     failures: &mut Vec<String>,
 ) {
     let members = seen.observed.members.values().filter(|member| member.workload.is_some()).count();
-    let mut desired =
-        [parts(cluster), policies(cluster, members, &context.platform.operator_namespace)].concat();
-    let authority =
-        context.watched.config_maps.get(&ObjectRef::new(&names.authority()).within(&names.namespace));
-    let authority = authority.as_ref().and_then(|map| map.data.as_ref());
-    desired.extend(collector(cluster, authority.filter(|_| !cluster.spec.is_hibernated())));
+    let desired = [parts(cluster), policies(cluster, members, &context.platform.operator_namespace)].concat();
+    failures.extend(collector::write(cluster, names, context).await.err());
     for kind in OPTIONAL_KINDS {
         let name = match kind {
+            // Earlier releases ran the collector in this namespace.
             Kind::DaemonSet => names.of_component(Component::Collector),
             _ => names.cluster.clone(),
         };
@@ -354,7 +351,7 @@ async fn write_parts(
                 .extend(context.writer.delete(names, kind, &name).await.err().map(|error| error.to_string()));
         }
     }
-    // The binding of another `namespaces.scope`, or of a removed collector.
+    // The binding of another `namespaces.scope`, or of an earlier release's collector.
     for (kind, name) in seen
         .parts
         .keys()
@@ -438,7 +435,7 @@ async fn write_status(
     }
 }
 
-/// Cleans up the cluster-scoped objects of a deleted cluster.
+/// Cleans up a deleted cluster's objects outside its namespace.
 pub(crate) async fn forget(names: &ResourceNames, context: &Context) {
     // Bindings are watched cluster-wide. Skip those of clusters that another operator manages.
     if context.namespace.as_ref().is_some_and(|namespace| *namespace != names.namespace) {
@@ -447,6 +444,9 @@ pub(crate) async fn forget(names: &ResourceNames, context: &Context) {
     context.watched.ready().await;
     context.kept.lock().remove(names);
     context.writer.metrics.forget(names);
+    if let Err(error) = collector::delete(names, context).await {
+        tracing::warn!(error, "failed to delete a deleted cluster's collectors; retrying when they change");
+    }
     for binding in of_cluster(&context.watched.bindings, names) {
         if let Err(error) = context.writer.delete(names, Kind::ClusterRoleBinding, &binding.name_any()).await
         {

@@ -10,6 +10,7 @@ use super::names::{Component, RESTART};
 use crate::crd::{Pods, Resources, SearchCluster, Store};
 use kube::ResourceExt;
 use serde::Serialize;
+use siltstone_access::kubernetes::NODE_NAMESPACE;
 
 /// The spec digest of each workload.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -85,7 +86,10 @@ impl SpecDigests {
             embedder: spec.has_embedder(),
             cache_size: spec.indexers.as_ref().and_then(|indexers| indexers.cache_size.as_deref()),
             purge_deadline: spec.indexers.as_ref().and_then(|indexers| indexers.purge_deadline.as_deref()),
-            default_namespace: spec.default_namespace(),
+            // The default counts under its first name, so that an operator upgrade restarts nothing.
+            default_namespace: spec
+                .default_namespace()
+                .map(|name| if name == NODE_NAMESPACE { "kube-system" } else { name }),
             tenant_namespaces: spec
                 .indexers
                 .as_ref()

@@ -3,10 +3,8 @@
 use super::{Resources, SearchCluster, SearchClusterSpec};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use siltstone_access::kubernetes::NODE_NAMESPACE;
 use std::collections::BTreeMap;
-
-/// Nodes are in no namespace, and only administrators can usually read this one.
-const NODE_NAMESPACE: &str = "kube-system";
 
 /// An OpenTelemetry Collector on each node.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
@@ -37,7 +35,7 @@ pub struct Collector {
     #[schemars(length(max = 253))]
     pub priority_class_name: Option<String>,
     /// Compute resources of each collector. Default: requests of 50m CPU and 100Mi of memory, and a memory
-    /// limit of 800Mi.
+    /// limit of 800Mi. The queue holds a quarter of the memory limit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub resources: Option<Resources>,
 }

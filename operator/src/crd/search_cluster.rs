@@ -210,7 +210,7 @@ pub struct Indexers {
     #[x_kube(validation = Rule::new("self.matches('^(2[5-9]|[3-9][0-9]|[1-9][0-9][0-9]+)h$')").message("must be at least 25h, in whole hours"))]
     pub purge_deadline: Option<String>,
     /// Namespace for OTLP, Loki and Elasticsearch records that have no valid one, such as node logs. Default:
-    /// kube-system with spec.collector; otherwise they are rejected.
+    /// kube.nodes with spec.collector; otherwise they are rejected.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 63))]
     #[x_kube(validation = Rule::new("self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')").message("must be the name of a namespace"))]

@@ -4,6 +4,8 @@ package main
 
 import (
 	"os"
+	"runtime/debug"
+	"strings"
 
 	"github.com/open-telemetry/opentelemetry-collector-contrib/extension/bearertokenauthextension"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/extension/healthcheckextension"
@@ -11,7 +13,7 @@ import (
 	"github.com/open-telemetry/opentelemetry-collector-contrib/extension/storage/filestorage"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/processor/k8sattributesprocessor"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/receiver/filelogreceiver"
-	"github.com/open-telemetry/opentelemetry-collector-contrib/receiver/k8seventsreceiver"
+	"github.com/open-telemetry/opentelemetry-collector-contrib/receiver/k8sobjectsreceiver"
 	"go.opentelemetry.io/collector/component"
 	"go.opentelemetry.io/collector/confmap"
 	"go.opentelemetry.io/collector/confmap/provider/envprovider"
@@ -32,7 +34,7 @@ func parts() (parts otelcol.Factories, err error) {
 		healthcheckextension.NewFactory(), k8sleaderelector.NewFactory()); err != nil {
 		return
 	}
-	if parts.Receivers, err = otelcol.MakeFactoryMap[receiver.Factory](filelogreceiver.NewFactory(), k8seventsreceiver.NewFactory()); err != nil {
+	if parts.Receivers, err = otelcol.MakeFactoryMap[receiver.Factory](filelogreceiver.NewFactory(), k8sobjectsreceiver.NewFactory()); err != nil {
 		return
 	}
 	if parts.Processors, err = otelcol.MakeFactoryMap[processor.Factory](k8sattributesprocessor.NewFactory()); err != nil {
@@ -42,9 +44,20 @@ func parts() (parts otelcol.Factories, err error) {
 	return
 }
 
+// The official images have the version of the collector's core. Contrib modules can have later patch versions, for which no image exists.
+func release() string {
+	info, _ := debug.ReadBuildInfo()
+	for _, module := range info.Deps {
+		if module.Path == "go.opentelemetry.io/collector/otelcol" {
+			return strings.TrimPrefix(module.Version, "v")
+		}
+	}
+	panic("the collector's core module is missing")
+}
+
 func main() {
 	collector := otelcol.NewCommand(otelcol.CollectorSettings{
-		BuildInfo: component.BuildInfo{Command: "otelcol-k8s", Description: "The OpenTelemetry collector with what the tests need", Version: "0.164.1"},
+		BuildInfo: component.BuildInfo{Command: "otelcol-k8s", Description: "The OpenTelemetry collector with what the tests need", Version: release()},
 		Factories: parts,
 		ConfigProviderSettings: otelcol.ConfigProviderSettings{ResolverSettings: confmap.ResolverSettings{
 			ProviderFactories: []confmap.ProviderFactory{envprovider.NewFactory(), fileprovider.NewFactory()},

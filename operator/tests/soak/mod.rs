@@ -12,6 +12,8 @@ mod stores;
 mod volumes;
 mod web_identity;
 
+pub(crate) use namespaces::count;
+
 use crate::connection::{CALL_TIMEOUT, Server};
 use crate::failure::{Context, Result, ensure, fail};
 use crate::images::{NEW, OLD};

@@ -12,6 +12,7 @@ use crate::wait::{LONG, until};
 use serde_json::{Value, json};
 use siltstone_client::Client;
 use siltstone_core::{Clock, SystemClock};
+use siltstone_operator::names::COLLECTOR_NAMESPACE;
 use siltstone_proto::v1::{
     CountRequest, GetRetentionRequest, LogEntry, QuerySpec, SetRetentionRequest, WriteRequest,
 };
@@ -48,7 +49,7 @@ pub(super) async fn applied_message(nodes: &Nodes, namespace: &str, expected: &s
     .await
 }
 
-pub(super) async fn count(client: &Client, namespace: &str, query: &str) -> std::result::Result<u64, Code> {
+pub(crate) async fn count(client: &Client, namespace: &str, query: &str) -> std::result::Result<u64, Code> {
     let spec =
         QuerySpec { namespaces: vec![namespace.to_owned()], query: query.to_owned(), ..QuerySpec::default() };
     client
@@ -97,14 +98,17 @@ fn set_collector_verb(nodes: &Nodes, verb: &str) -> Result<()> {
 }
 
 async fn roll_collectors(quickstart: Quickstart<'_>) -> Result<()> {
-    let set = format!("daemonset/{CLUSTER}-collector");
+    let set = format!("daemonset/{NAMESPACE}.{CLUSTER}");
     quickstart.patch(&json!({"collector": {"excludeNamespaces": ["unused"]}}))?;
     until("the operator updates the collector", LONG, async || {
-        let found = quickstart.nodes.kubectl(&["get", &set, "-n", NAMESPACE, "-o", "json"])?;
+        let found = quickstart.nodes.kubectl(&["get", &set, "-n", COLLECTOR_NAMESPACE, "-o", "json"])?;
         Ok(found.contains("/unused_").then_some(()))
     })
     .await?;
-    quickstart.nodes.kubectl(&["rollout", "status", &set, "-n", NAMESPACE, "--timeout=240s"]).map(drop)
+    quickstart
+        .nodes
+        .kubectl(&["rollout", "status", &set, "-n", COLLECTOR_NAMESPACE, "--timeout=240s"])
+        .map(drop)
 }
 
 /// Waits for a line that the sample pod logs after this call, and checks that no earlier one is missing.

@@ -15,7 +15,7 @@ const TOKEN_REVIEWER_ROLE: &str = "siltstone-token-reviewer";
 /// learns nothing about other namespaces.
 pub(super) fn bindings(cluster: &SearchCluster) -> Vec<Object> {
     let names = ResourceNames::of(cluster);
-    let binding = |kind, name, role| binding(cluster, Component::Indexer, kind, name, role);
+    let binding = |kind, name, role| binding(cluster, kind, name, role);
     if !cluster.is_confined() {
         return vec![binding(Kind::ClusterRoleBinding, names.binding(), INDEXER_ROLE)];
     }
@@ -25,16 +25,10 @@ pub(super) fn bindings(cluster: &SearchCluster) -> Vec<Object> {
     vec![tokens, binding(Kind::RoleBinding, names.binding(), INDEXER_ROLE)]
 }
 
-/// Binds a ClusterRole to the ServiceAccount of a component.
-pub(super) fn binding(
-    cluster: &SearchCluster,
-    component: Component,
-    kind: Kind,
-    name: String,
-    role: &str,
-) -> Object {
+/// Binds a ClusterRole to the ServiceAccount of the indexers.
+fn binding(cluster: &SearchCluster, kind: Kind, name: String, role: &str) -> Object {
     let names = ResourceNames::of(cluster);
-    let account = names.of_component(component);
+    let account = names.of_component(Component::Indexer);
     let mut body = json!({
         "roleRef": { "apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": role },
         "subjects": [{ "kind": "ServiceAccount", "name": account, "namespace": names.namespace }],
@@ -44,5 +38,5 @@ pub(super) fn binding(
         body["metadata"] =
             json!({ "labels": { NAMESPACE: names.namespace }, "annotations": unowned_annotations() });
     }
-    Object::plain(cluster, component, kind, name, body)
+    Object::plain(cluster, Component::Indexer, kind, name, body)
 }

@@ -24,8 +24,7 @@ mod build_test;
 mod settings_test;
 
 pub(crate) use backup_copy::backup_copy;
-pub use collector::COLLECTOR_IMAGE;
-pub(crate) use collector::collector;
+pub(crate) use collector::{ROTATED_SINCE, collector};
 pub(crate) use gpu::{gpu_worker, gpu_worker_name};
 pub(crate) use metadata::{KnownVolume, member, start};
 pub(crate) use parts::parts;

@@ -2,7 +2,7 @@
 //! the spec.
 
 use super::{GRPC_PORT, HTTP_PORT, Kind, MEMBER_METRICS_PORT, METRICS_PORT, Object};
-use crate::cluster::names::{Component, MANAGER, ResourceNames};
+use crate::cluster::names::{COLLECTOR_NAMESPACE, Component, MANAGER, ResourceNames};
 use crate::crd::{NetworkPolicyOptions, SearchCluster};
 use serde_json::{Value, json};
 
@@ -57,7 +57,10 @@ fn network_policy(
     });
     let mut rules: Vec<Value> = vec![json!({ "from": [{ "podSelector": own_pods }, operator] })];
     rules.extend(cluster.collector().map(|_| {
-        let collectors = json!({ "podSelector": { "matchLabels": names.selector(Component::Collector) } });
+        let collectors = json!({
+            "namespaceSelector": { "matchLabels": { "kubernetes.io/metadata.name": COLLECTOR_NAMESPACE } },
+            "podSelector": { "matchLabels": names.collector_selector() },
+        });
         json!({ "from": [collectors], "ports": [{ "port": GRPC_PORT }] })
     }));
     for (sources, ports) in [
