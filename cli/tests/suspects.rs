@@ -240,4 +240,7 @@ fn an_alert_lasts_as_long_as_its_slowdown() {
     let alert: serde_json::Value =
         serde_json::from_str(&server.ok(&Vec::from_iter(replay.split(' ')))).unwrap();
     assert_eq!([&alert["fired"], &alert["resolved"]], ["2026-01-01T02:05:00Z", "2026-01-01T02:45:00Z"]);
+    assert!(alert["annotations"]["description"].is_null(), "the evidence quotes log lines: {alert}");
+    let sampled = server.ok(&Vec::from_iter(replay.split(' ').chain(["--samples"])));
+    assert!(sampled.contains("\"description\":"), "{sampled}");
 }

@@ -5,7 +5,7 @@ use siltstone_core::{Entry, ErrorKind, ObjectId, SystemClock};
 use siltstone_format::manifest::{DeleteState, NamespaceManifest};
 use siltstone_metadata_client::MetadataClient;
 use siltstone_runtime::keys;
-use siltstone_search::native::DeleteParams;
+use siltstone_search::native::{DeleteParams, QueryRequest};
 use siltstone_store::ObjectKey;
 use siltstone_testkit_system::{MONDAY_NS, TestCluster, TestIndexer, admin, query_in, scope_of, until};
 use std::ops::Range;
@@ -197,4 +197,22 @@ async fn missing_pattern_vectors_are_computed_again() {
         !aaa.vectors.contains_key(&set.id) && aaa.totals.vectors == u64::from(set.patterns)
     })
     .await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_missing_segment_of_a_named_index_is_rebuilt() {
+    let cluster = cluster();
+    let writer = cluster.start().await;
+    crate::named_indexes::create(&cluster.group, "prose", "shop/").await;
+    writer.write(orders("shop", 0..10)).await;
+    writer.compact().await;
+    drop(writer);
+    let object = || namespace(&cluster, "shop").index_segments().next().map(|built| built.segment.object);
+    let lost = object().unwrap();
+    cluster.store.delete(&key_of(&cluster, lost)).await.unwrap();
+    let indexer = cluster.start().await;
+    let request = || QueryRequest { index: "prose".to_owned(), ..query_in(&["shop"], "orders") };
+    assert_eq!(indexer.count(request()).await, 10, "the query scans the rows instead");
+    until("the index is rebuilt", || object().is_some_and(|object| object != lost)).await;
+    assert_eq!(indexer.count(request()).await, 10);
 }

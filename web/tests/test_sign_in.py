@@ -184,7 +184,7 @@ def test_mcp_clients_are_directed_to_the_provider(first: Server, provider: Provi
     expected = {
         "resource": "https://logs.example/mcp",
         "authorization_servers": [provider.issuer],
-        "scopes_supported": ["openid", "email", "profile"],
+        "scopes_supported": ["openid", "email", "groups"],
     }
     assert metadata == (200, expected)
 

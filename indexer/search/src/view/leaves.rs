@@ -231,7 +231,7 @@ impl ViewContext {
                 match inner.segments.open(&self.manifest, chunks.namespace(), record).await {
                     Err(error) if error.kind() == ErrorKind::Corrupt => {
                         tracing::warn!(%error, index = %mapping.record().name,
-                            "scanning instead of using a corrupt segment; drop the index and create it again");
+                            "scanning instead of using a corrupt segment until it is rebuilt");
                         scanned(Arc::new(current(segment)))
                     }
                     own => Arc::new(IndexLeaf::new(Arc::clone(mapping), current(segment), own?)),
