@@ -29,6 +29,15 @@ const SAMPLES: &[(&str, &[&str])] = &[
     ("text", &["@ INFO login gid=40 [8 ms]", "@ INFO login for JOB-17 [30 ms]"]),
     ("mixed", &[r#"{"time":"@","msg":"sent","cost":"1,250.5"}"#, "time=@ msg=sent cost=2"]),
     ("colors", &["@ ok \x1b[36mcode\x1b[0m=0 \x1b[36mms\x1b[0m=5", "@ \x1b[31mbad code=1 ms=70\x1b[0m"]),
+    (
+        "ids",
+        &[
+            "@ sim=89490200001234567892 build=007 want=a have=a pod=shop/web-0 status=502 up_status=200",
+            "@ sim=89490200001234567890 build=7 want=a have=b pod=shop/web-0 status=200",
+            "@ sim=89490200001234567891 build=1.10 want=c have=c pod=shop/cart-0 status=200",
+        ],
+    ),
+    ("steps", &["@ failed at resize", "@ aborted in upload"]),
     ("days", &["2026-03-02T01:00:00+08:00 a", "2026-03-02T23:00:00+08:00 b", "2026-03-04T09:00:00+08:00 c"]),
 ];
 
@@ -52,6 +61,17 @@ const RESULTS: &[(&str, &str, &str)] = &[
     ("text", r#"| regexp "(?<ms>\d+) ms" | stats avg(ms)"#, "19"),
     ("colors", "| stats sum(ms) by code", "0 5; 1 70"),
     ("days", r#"| stats count() by time(1d, "+08:00")"#, "2026-03-01T16:00 2; 2026-03-03T16:00 1"),
+    ("ids", "status=200 | stats count()", "2"),
+    ("ids", "pod=shop/web* | stats count()", "2"),
+    ("ids", "| stats first(build), last(build), last(sim)", "007 1.10 89490200001234567891"),
+    ("ids", "| stats count() by sim | where sim = 89490200001234567891", "89490200001234567891 1"),
+    ("ids", "| stats count() by build | where build = 7", "7 1"),
+    ("ids", "| stats count() by sim | sort sim desc | limit 1", "89490200001234567892 1"),
+    ("ids", "| where sim > 89490200001234567890 | sort sim | fields build", "1.10; 007"),
+    ("json", "| stats sum(tries), avg(tries), max(tries), count(tries), count_distinct(tags)", "6 2 3 2 2"),
+    ("mixed", "| stats count() by msg", "sent 2"),
+    ("steps", r#"| extract "failed at <s>" | extract "aborted in <s>" | fields s"#, "upload; resize"),
+    ("days", "| stats count() by time(1w)", "2026-02-23T00:00 1; 2026-03-02T00:00 2"),
     ("days", "| stats count() by time(week)", "2026-02-23T00:00 1; 2026-03-02T00:00 2"),
     ("days", r#"| stats count() by time(month, "Asia/Shanghai")"#, "2026-02-28T16:00 3"),
     ("days", "| stats count() as n by time(1d, fill) | where n < 1", "2026-03-03T00:00 0"),
@@ -64,15 +84,16 @@ const HINTS: &[(&str, &str, &str)] = &[
     ("json", "| sort servce", "did you mean service"),
     ("json", "| fields servce", "did you mean service"),
     ("json", "| stats max(wait)", "skipped 1"),
-    ("json", "| stats sum(tries)", "skipped 1"),
+    ("json", "| stats sum(tags)", "skipped 5 of 5"),
     ("mixed", "| stats sum(cost)", "skipped 1"),
-    ("mixed", "| stats count() by msg", "all have body"),
     ("mixed", "| sort time", "all have timestamp"),
     ("json", "| stats count() by tags", "each(tags)"),
     ("json", "| stats max(status) as s | where s > 1s or s < 0", "where skipped"),
     ("json", "| eval pod = service", "| fields pod"),
-    ("days", "| stats count() by time(1w)", "Thursday"),
-    ("json", "status=500", "status:500"),
+    ("json", "status = 500", "status:value"),
+    ("ids", "| top pod", "in quotes"),
+    ("ids", "pod:shop/web*", "in quotes"),
+    ("ids", "| where want != have", "compared as a word"),
     ("json", r#"NOT agent:"*bot*""#, "literal"),
     ("json", "service:(mail chat)", "OR"),
     ("json", "service:(mail, chat)", "OR"),
@@ -134,6 +155,7 @@ fn check(server: &Server) {
     assert!(failures.is_empty(), "{}", failures.join("\n"));
     let counted = cli_with(&["count", "-n", "json", "--by", "tags", "-o", "raw"], Some(server.grpc), None);
     assert!(text(&counted.stderr).contains("each(tags)"));
+    assert_eq!(server.ok(&["count", "-n", "mixed", "--by", "msg", "-o", "raw"]), "2\tsent\n");
     assert_eq!(server.ok(&["count", "-n", "json", "--by", "body", "-l", "1", "-o", "raw"]), "3\tsent\n");
     assert_eq!(
         server.ok(&["export", "-n", "json", "-o", "csv", "bounced | fields time, level, msg"]),

@@ -139,12 +139,56 @@ fn unknown_field_in_delete_neither_matches_text_nor_everything() {
         ("auth", "ready"),
     ]);
     let deleted = |query: &str| delete(&server, ANN, &["-n", "shop", query, "--yes"])[0]["count"].as_u64();
-    assert_fails(&server, ANN, &["-n", "shop", "usr!=alice", "--yes"], 2, "no entry has a field \"usr\"");
-    assert_eq!(
-        [deleted("user:alice"), deleted("user:alice"), deleted("ready -level:debug")],
-        [Some(1), Some(0), Some(1)]
-    );
+    for query in ["usr!=alice", "usr:alice", "usr=alice", "ready OR usr:alice"] {
+        assert_fails(&server, ANN, &["-n", "shop", query, "--yes"], 2, "no entry has a field \"usr\"");
+    }
+    assert_eq!([deleted("user:alice"), deleted("ready -level:debug")], [Some(1), Some(1)]);
     assert_eq!(bodies(&server, "shop"), ["failed password for user alice"]);
+}
+
+#[test]
+fn a_delete_of_the_last_entry_with_a_field_can_be_repeated_but_not_negated() {
+    let data = tempfile::tempdir().unwrap();
+    let server = Server::start(data.path(), &["--purge-deadline", "876000h"]);
+    import(&server, "shop", &[("auth", "login user=alice"), ("auth", "ready")]);
+    for count in [1, 0] {
+        assert_eq!(delete(&server, ROOT, &["-n", "shop", "user=alice", "--yes"])[0]["count"], count);
+    }
+    assert_fails(&server, ROOT, &["-n", "shop", "user!=alice", "--yes"], 2, "no entry has a field");
+}
+
+#[test]
+fn a_delete_reads_a_pair_as_a_field_and_rejects_ambiguous_forms() {
+    let invited = "user_id=12 invited_by_user_id=4711";
+    let (_data, server) = filled(&[("auth", r#"{"user_id":4711}"#), ("auth", invited)]);
+    for query in ["user_id = 4711", "user_id: 4711", "pod=auth", "user_id=4711 or user_id=12"] {
+        assert_fails(&server, ANN, &["-n", "shop", query, "--yes"], 2, "ambiguous");
+    }
+    assert_eq!(delete(&server, ANN, &["-n", "shop", "user_id=4711", "--yes"])[0]["count"], 1);
+    assert_eq!(bodies(&server, "shop"), [invited]);
+}
+
+#[test]
+fn a_delete_matches_an_address_only_as_a_whole() {
+    let kept = ["sent to=ann@example.org.uk", "sent to=mary.ann@example.org"];
+    let whole = ["sent to=ann@example.org", "bounced: <Ann@example.org>."];
+    let (_data, server) =
+        filled(&[("mail", whole[0]), ("cart", whole[1]), ("mail", kept[0]), ("mail", kept[1])]);
+    for (query, count) in [
+        (r#"to:"ann@example.org"~0"#, 1),
+        ("pod:mail (ann@example.org OR ann@example.org.uk)", 2),
+        ("ann@example.org mary.ann@example.org", 0),
+        ("-ann@example.org", 0),
+        ("@example.org", 3),
+        (r#"contains("ann@example.org")"#, 3),
+    ] {
+        assert_eq!(delete(&server, ANN, &["-n", "shop", query, "--dry-run"])[0]["count"], count, "{query}");
+    }
+    let preview = server.cli(&["delete", "-n", "shop", r#""ann@example.org""#, "--dry-run", "--token", ROOT]);
+    let shown = text(&preview.stderr) + &text(&preview.stdout);
+    assert!(shown.contains("kept: 2") && shown.contains(whole[0]) && !shown.contains("mary"), "{shown}");
+    assert_eq!(delete(&server, ANN, &["-n", "shop", r#""ann@example.org""#, "--yes"])[0]["count"], 2);
+    assert_eq!(bodies(&server, "shop"), kept);
 }
 
 #[test]

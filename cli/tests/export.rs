@@ -211,3 +211,31 @@ async fn running_export_pins_removed_objects_but_tail_does_not() {
     assert_eq!(finish(process), (Some(0), String::new()));
     wait_until("the objects are deleted", || stored(data.path()).1 < held_bytes / 2);
 }
+
+#[tokio::test]
+async fn an_export_imports_back_unchanged() {
+    let directories = [(); 3].map(|()| tempfile::tempdir().unwrap());
+    let [source, of_json, of_csv] = directories.each_ref().map(|data| Server::start(data.path(), &[]));
+    let entries = [
+        json!({"timestamp_ms": START_MS, "body": "=1, \"two\"\nlines", "severity": "warn", "pod": "web-0",
+            "cluster": "eu", "http": {"status": 500}, "ratio": 1.0, "ok": true, "zip": "007", "tags": [1]}),
+        json!({"timestamp_ms": START_MS + 1, "body": "{\"level\":\"error\"}", "address": "a", "score": 3}),
+        json!({"timestamp_ms": START_MS + 2, "body": "notice", "severity": "INFO2"}),
+    ];
+    import(&source, entries.into_iter());
+    settle(&source).await;
+    let stored = |server: &Server| {
+        let without_address = |line: &str| line.split_once(',').unwrap().1.to_owned();
+        Vec::from_iter(export(server, &["*", "-o", "json"]).0.lines().map(without_address))
+    };
+    let original = stored(&source);
+    assert!(original.len() == 3 && original.concat().contains(r#""severity_number":10"#), "{original:?}");
+    for (format, target) in [("json", &of_json), ("csv", &of_csv)] {
+        let file = export(&source, &["*", "-o", format]).0;
+        let output = cli_with(&["import", "-"], Some(target.grpc), Some(file.as_bytes()));
+        assert!(output.status.success(), "{}", text(&output.stderr));
+    }
+    assert_eq!(stored(&of_json), original);
+    let named = original.iter().map(|line| line.replace(r#","severity_number":10"#, ""));
+    assert_eq!(stored(&of_csv), Vec::from_iter(named));
+}

@@ -105,9 +105,10 @@ async fn name_is_field_if_present_and_text_otherwise() {
             (found, hints),
             (vec![], one("no entry has a field latencyms: did you mean latency_ms:?"))
         );
+        assert_eq!(find(&indexer, "code=500").await, (one("order failed"), vec![]));
         assert_eq!(
-            find(&indexer, "code=500").await,
-            (vec![], one("code=500 is treated as text; to match the field, write code:500"))
+            find(&indexer, "code = 500").await,
+            (vec![], one("code = is treated as text; to match the field, write code:value"))
         );
         // If a model is already serving, the hint also suggests a semantic search.
         let (found, hints) = find(&indexer, "order cancelled").await;
@@ -165,7 +166,7 @@ async fn empty_result_hints_where_the_term_occurs() {
             ("pod:checkout", "no entry has pod:checkout: did you mean pod:checkout*?"),
             ("method:get refused", "no entry has method:get: did you mean method:GET?"),
             ("deployment:cart", "no entry has deployment:cart"),
-            ("level=error", "level=error is treated as text; to match the field, write level:error"),
+            ("level=error,", "level=error, is treated as text; to match the field, write level:error"),
         ] {
             assert_eq!(find(&indexer, query).await, (vec![], vec![hint.to_owned()]), "{query}");
         }

@@ -89,6 +89,10 @@ CASES = [
     calendar("1h", "hour", "Asia/Kolkata"),
     calendar("1d", "day", "America/Los_Angeles"),
     calendar("week", "week", "Pacific/Auckland"),
+    (
+        "| stats count() by time(1w)",
+        "SELECT bucket('week', 'UTC', ns), count() FROM logs GROUP BY 1 ORDER BY 1",
+    ),
     calendar("month", "month", "Europe/Berlin"),
     calendar("3mo", "quarter", "America/Sao_Paulo"),
     calendar("year", "year", "Asia/Tokyo"),
@@ -122,7 +126,7 @@ CASES = [
     ),
     (
         '| extract "[<a>]<_> <b>" | fields a, b',
-        r"SELECT capture(body, '(?s)\[(.*?)\].*? '), capture(body, '(?s)\[.*?\].*? (.*)') "
+        r"SELECT capture(body, '(?s)\[(.*?)\].*? '), capture(body, '(?s)\[.*?\].*? (.*?)(?:\r?\n)?$') "
         "FROM logs ORDER BY -ns",
     ),
     (
@@ -167,6 +171,10 @@ CASES = [
         "stops:* | stats count() by each(stops)",
         "SELECT stop, count(DISTINCT seq) FROM (SELECT seq, unnest(stops) stop "
         "FROM logs) GROUP BY 1 ORDER BY 1",
+    ),
+    (
+        "stops:* | stats count_distinct(stops)",
+        "SELECT count(DISTINCT stop) FROM (SELECT unnest(stops) stop FROM logs)",
     ),
     (
         "deployment IN (kafkagc-1, catalogue) namespace NOT IN (kafkagc-prod, none) | stats count()",

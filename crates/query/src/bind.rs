@@ -2,18 +2,16 @@
 //! fields, and the results of its subqueries.
 
 use crate::expr::{Expr, Literal, Number, Predicate, StagedCondition, ValueSet};
-use crate::names::built_in_field;
 use crate::parse::Query;
 use crate::pipeline::{EntryField, GroupKey, Pipeline};
 use crate::scalar::{Operation, Scalar};
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// Up to this many results are looked up in the index one by one. More are compared in one scan.
 const LOOKUPS_MAX: usize = 4;
 
 struct Bindings<'a> {
-    aliases: &'a BTreeSet<String>,
+    aliases: &'a [(String, EntryField)],
     results: Vec<Arc<ValueSet>>,
 }
 
@@ -23,9 +21,9 @@ impl Query {
         self.stage_names.iter().filter(|used| used.is_alias()).map(|used| used.name.as_str())
     }
 
-    /// Replaces `aliases` with their built-in fields, and each of the subqueries with its results.
+    /// Replaces each of `aliases` with its field, and each of the subqueries with its results.
     #[must_use]
-    pub fn bind(&self, aliases: &BTreeSet<String>, results: Vec<Vec<String>>) -> Self {
+    pub fn bind(&self, aliases: &[(String, EntryField)], results: Vec<Vec<String>>) -> Self {
         let results = self.subqueries.iter().zip(results).map(|(query, texts)| {
             let mut numbers = Vec::from_iter(texts.iter().filter_map(|text| Number::from_text(text)));
             numbers.sort_by(|left, right| left.compare(*right));
@@ -63,9 +61,9 @@ impl Bindings<'_> {
     fn field(&self, field: &mut EntryField) {
         match field {
             EntryField::Computed(scalar) => self.scalar(scalar),
-            EntryField::Named(name) if self.aliases.contains(name) => {
-                if let Some(built_in) = built_in_field(name) {
-                    *field = built_in;
+            EntryField::Named(name) => {
+                if let Some((_, meant)) = self.aliases.iter().find(|(alias, _)| alias == name) {
+                    *field = meant.clone();
                 }
             }
             _ => {}
@@ -74,7 +72,11 @@ impl Bindings<'_> {
 
     fn scalar(&self, scalar: &mut Scalar) {
         match &mut scalar.operation {
-            Operation::Field(field) => self.field(field),
+            Operation::Field(field) => {
+                self.field(field);
+                *scalar = field.clone().into();
+                return;
+            }
             Operation::Filter(expr) | Operation::Matches(expr) => self.filter(expr),
             _ => {}
         }

@@ -16,6 +16,7 @@ pub mod expr;
 mod fingerprint;
 mod function;
 mod highlight;
+mod identifier;
 mod matcher;
 pub mod names;
 mod needle;
@@ -41,12 +42,13 @@ mod words;
 
 pub use expr::{Boost, Expr, Field, Literal, Number, Predicate, StagedCondition, Text, TimeRange};
 pub use highlight::{HIGHLIGHTS_MAX, ValueTest, highlight};
+pub use identifier::Identifier;
 pub use matcher::{CharacterSet, EDITS_MAX, LineRegex, Matcher, MatcherError, MatcherSource, MatcherState};
 pub use names::{MissingFields, NameSyntax, NameUse, similar_name, unknown_namespace_hint};
 pub use needle::Needle;
 pub use parse::{
-    Hint, ParseError, ParseOptions, ParseProblem, Query, Span, StageProblem, has_stages, parse,
-    parse_vector_query, split_stages,
+    Hint, ParseError, ParseOptions, ParseProblem, Query, Span, StageProblem, from_stored_text, has_stages,
+    parse, parse_vector_query, split_stages, to_stored_text,
 };
 pub use pipeline::{
     Aggregation, ComputedColumn, Dedup, DistanceRange, EntryField, EntryStages, Function, GroupKey,

@@ -61,8 +61,19 @@ pub enum NameSyntax {
     /// `ms > 250`: a field, or text if no entry has that field. Without the spaces, a comparison is never
     /// text.
     Spaced,
-    /// `status=500`, `status: 500`: always text, although a field may have been intended.
+    /// `status=500` in a filter: like [`Bare`](Self::Bare), but a built-in name also refers to the field of a
+    /// line.
+    Pair,
+    /// `status = 500`, `status: 500`: always text, although a field may have been intended.
     AsText,
+    /// The `have` of `where want != have`: a value, although a field may have been intended.
+    AsValue,
+}
+
+impl NameSyntax {
+    const fn may_be_field(self) -> bool {
+        !matches!(self, Self::AsText | Self::AsValue)
+    }
 }
 
 /// Fields that no entry has.
@@ -103,7 +114,7 @@ const EXPLAINED_MAX: usize = 8;
 impl Query {
     /// Returns the names that must be looked up to interpret the query.
     pub fn fields(&self) -> impl Iterator<Item = &str> {
-        self.names.iter().filter(|used| used.written != NameSyntax::AsText).map(|used| used.name.as_str())
+        self.names.iter().filter(|used| used.written.may_be_field()).map(|used| used.name.as_str())
     }
 
     /// Returns the filter with `NAME:VALUE` interpreted as text for the missing fields. A name that is quoted
@@ -153,10 +164,8 @@ impl Query {
         let mut hints = Vec::new();
         let mut texts: Vec<&NameUse> = Vec::new();
         let (mut seen, quoted) = (BTreeSet::new(), self.quoted());
-        let unknown = self
-            .names
-            .iter()
-            .filter(|used| used.written != NameSyntax::AsText && missing.contains(&used.name));
+        let unknown =
+            self.names.iter().filter(|used| used.written.may_be_field() && missing.contains(&used.name));
         for used in unknown.filter(|used| seen.insert(&used.name)).take(EXPLAINED_MAX) {
             if used.name == "_exists_" {
                 hints.push(

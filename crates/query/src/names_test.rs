@@ -125,6 +125,8 @@ fn finds(expr: &Expr, line: &[String]) -> bool {
         Expr::Text(Text::Matching(matcher)) => line.iter().any(|token| matcher.is_match(token)),
         Expr::Text(Text::Span(query)) => !query.find(line).is_empty(),
         Expr::Boost(part, _) => finds(part, line),
+        // `level=error` gave the line its severity.
+        Expr::Severity(..) => true,
         // No entry has a field.
         Expr::Field(..) | Expr::FieldOrWords(..) => false,
         other => panic!("{other} is no text"),

@@ -47,6 +47,13 @@ impl Number {
         }
     }
 
+    /// Whether it is beyond the range of integers, where different ids round to the same float.
+    #[inline]
+    #[must_use]
+    pub const fn is_beyond_integers(self) -> bool {
+        self.to_float().abs() >= ABOVE_INT
+    }
+
     /// Compares exactly, without rounding: 2^53 + 1 is greater than the float 2^53. `other` must not be NaN.
     #[inline]
     #[must_use]
@@ -75,6 +82,12 @@ fn compare_int_float(int: i64, float: f64) -> Ordering {
     // The integer part now fits in an `i64`, and truncation is exact.
     let whole = float.trunc();
     int.cmp(&(whole as i64)).then_with(|| 0.0_f64.partial_cmp(&(float - whole)).unwrap_or(Ordering::Equal))
+}
+
+/// Whether a text is an integer that a [`Number`] would round.
+pub(crate) fn is_long_integer(text: &str) -> bool {
+    text.strip_prefix('-').unwrap_or(text).bytes().all(|byte| byte.is_ascii_digit())
+        && matches!(Number::from_text(text), Some(Number::Float(_)))
 }
 
 impl Literal {

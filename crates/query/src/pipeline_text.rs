@@ -6,7 +6,7 @@ use crate::parse::unquote;
 use crate::pipeline::{EntryField, EntryStages, GroupKey, NamedField, Pipeline, SortKey, Stats, TableStage};
 use crate::quantity::named_unit_ns;
 use crate::reserved::{is_name_part, is_name_start};
-use crate::scalar::{Operation, Scalar};
+use crate::scalar::{Operation, Scalar, ScalarFunction};
 use std::fmt::{self, Display, Formatter};
 
 /// The built-in fields. The first name of each is canonical.
@@ -55,10 +55,12 @@ impl EntryField {
     #[must_use]
     pub fn unit_ns(&self) -> Option<i64> {
         match self {
-            Self::Computed(scalar) => match &scalar.operation {
-                Operation::Capture(extractor, index) => named_unit_ns(extractor.names().get(*index)?),
-                _ => None,
-            },
+            Self::Computed(scalar) => {
+                let is_fallback = scalar.operation == Operation::Call(ScalarFunction::COALESCE);
+                let first = scalar.operands.first().filter(|_| is_fallback).unwrap_or(scalar);
+                let Operation::Capture(extractor, index) = &first.operation else { return None };
+                named_unit_ns(extractor.names().get(*index)?)
+            }
             _ => named_unit_ns(self.name()),
         }
     }

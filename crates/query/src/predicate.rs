@@ -69,6 +69,17 @@ pub fn parents(name: &str) -> impl Iterator<Item = (&str, &str)> {
         .filter(|(_, member)| !member.is_empty())
 }
 
+/// Returns the numbers, texts and booleans in a JSON array. Returns `None` for other text, and for an array
+/// that has only objects.
+#[must_use]
+pub fn array_elements(text: &str) -> Option<Vec<Value>> {
+    text.starts_with('[').then_some(())?;
+    let elements = json_elements(text).into_iter().filter(|(member, _)| member.is_empty());
+    let elements = Vec::from_iter(elements.map(|(_, element)| element));
+    let is_empty = || text.split(['[', ']', ',', ' ']).all(|part| matches!(part, "" | "null"));
+    (!elements.is_empty() || is_empty()).then_some(elements)
+}
+
 /// Whether a text is a JSON array in which a member of an object matches or, if `member` is empty, an element
 /// itself.
 pub fn has_matching_element(text: &str, member: &str, predicate: &Predicate) -> bool {

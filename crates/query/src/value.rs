@@ -1,6 +1,7 @@
 //! The values of stages: what a text stands for, and how values are ordered.
 
 use crate::expr::Number;
+use crate::number::is_long_integer;
 use crate::time::SECOND_NS;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -114,7 +115,7 @@ impl Measure {
     }
 
     /// Returns a text that [`from_text`](Self::from_text) accepts.
-    fn text(self) -> String {
+    pub(crate) fn text(self) -> String {
         let unit = match (self.0, self.1) {
             (MeasureKind::Time, Number::Int(ns)) => {
                 return Timestamp::from_nanosecond(ns.into()).unwrap_or_default().to_string();
@@ -245,12 +246,32 @@ impl<'a> Datum<'a> {
         }
     }
 
+    /// Orders two values that are equal as measures, of which one is given, by the digits that rounding has
+    /// removed.
+    #[inline]
+    pub(crate) fn order_of_digits(&self, other: &Datum<'_>, Measure(kind, amount): Measure) -> Ordering {
+        if kind != MeasureKind::Number || !amount.is_beyond_integers() {
+            return Ordering::Equal;
+        }
+        let digits = |value: &Datum<'_>| {
+            let digits = match value {
+                Datum::Text(text) if is_long_integer(text) => text.trim_start_matches(['-', '0']).to_owned(),
+                _ => format!("{:.0}", amount.to_float().abs()),
+            };
+            (digits.len(), digits)
+        };
+        let order = digits(self).cmp(&digits(other));
+        if amount.to_float() < 0.0 { order.reverse() } else { order }
+    }
+
     /// In both directions, the kinds of measures come first, then other text and missing values.
     #[inline]
     #[must_use]
     pub fn order(&self, other: &Datum<'_>, is_descending: bool) -> Ordering {
         let ascending = match (self.rank(), other.rank()) {
-            (Some(left), Some(right)) if left.0 == right.0 => left.1.compare(right.1),
+            (Some(left), Some(right)) if left.0 == right.0 => {
+                left.1.compare(right.1).then_with(|| self.order_of_digits(other, left))
+            }
             (Some(left), Some(right)) => return left.0.cmp(&right.0),
             (None, None) if self.is_missing() == other.is_missing() => {
                 self.borrowed().into_text().cmp(&other.borrowed().into_text())

@@ -124,3 +124,28 @@ fn expressions_cannot_grow_without_bound() {
     }
     assert_eq!(value(&format!("eval x = body{}", ", x = replace(x, \" \", body)".repeat(20))), "null");
 }
+
+#[test]
+fn ids_that_look_like_numbers_compare_exactly() {
+    for (condition, expected) in [
+        ("a = 89490200001234567891", "true"),
+        ("a = 89490200001234567892 or a = b or 89490200001234567892 = a", "false"),
+        ("a in (89490200001234567890, 89490200001234567892)", "false"),
+        ("a < b and b > a and a < 89490200001234567892 and a > 9", "true"),
+        (r#"concat("007") = 7 or concat("713752e1") = 7137520 or "0e12" = concat("0e34")"#, "false"),
+        (r#"concat("1.5") = 1.50 and concat("007") = 007 and concat("007") >= 7"#, "true"),
+    ] {
+        let ids = r#"eval a = "89490200001234567891", b = "89490200001234567892""#;
+        assert_eq!(value(&format!("{ids} | eval x = {condition}")), expected, "{condition}");
+    }
+}
+
+#[test]
+fn a_line_end_is_not_part_of_a_capture() {
+    for end in ["", "\n", "\r\n"] {
+        for stage in [r#"extract "port <x>""#, r#"regexp "(?<x>\d+)$""#, r#"regexp "port (?<x>.*)""#] {
+            assert_eq!(value(&format!("eval line = \"port 61000{end}\" | {stage} from line")), "61000");
+        }
+        assert!(siltstone_query::LineRegex::new(r"\d$").unwrap().is_match(format!("port 1{end}").as_bytes()));
+    }
+}

@@ -22,7 +22,7 @@ pub use pattern::{VARIABLE, change_message, displayed_pattern, group_message, pa
 pub use response::{
     changes_json, count_json, explain_json, kind_name, pattern_json, rollout_text, values_json,
 };
-pub use row::{row_json, severity_of, time_text};
+pub use row::{row_json, severity_number, severity_of, time_text};
 pub use suspects::{evidence_name, explanation, suspects_summary};
 pub use timeline::{Timeline, TimelineStep};
 pub use trace_id::TraceId;

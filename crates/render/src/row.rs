@@ -17,6 +17,9 @@ pub fn row_json(row: &Row) -> Value {
         }
     }
     object.insert("severity".into(), json!(severity_of(row).name()));
+    if let Some(number) = severity_number(severity_of(row)) {
+        object.insert("severity_number".into(), json!(number));
+    }
     object.insert("body".into(), json!(String::from_utf8_lossy(&row.body)));
     if std::str::from_utf8(&row.body).is_err() {
         object.insert(
@@ -73,6 +76,13 @@ fn json_of_attribute(attribute: &siltstone_proto::v1::Attribute) -> Value {
 #[must_use]
 pub fn severity_of(row: &Row) -> Severity {
     Severity::from_number(u8::try_from(row.severity_number).unwrap_or(0))
+}
+
+/// Returns the number of a severity, unless its name implies it.
+#[must_use]
+pub const fn severity_number(severity: Severity) -> Option<u8> {
+    // Each name has four numbers, starting with 1.
+    if severity.number().saturating_sub(1).is_multiple_of(4) { None } else { Some(severity.number()) }
 }
 
 /// Formats a time as RFC 3339 in UTC, with `decimals` fractional digits: 3 for tables, 9 for JSON.

@@ -3,6 +3,7 @@
 use crate::apply::RuleSet;
 use siltstone_core::ErrorKind;
 use siltstone_format::manifest::{IngestRule, MaskedValue, RuleAction, SETTING_VALUE_LEN_MAX};
+use siltstone_query::{from_stored_text, to_stored_text};
 
 /// Every entry of a namespace is checked against each of its rules.
 const RULES_MAX: usize = 32;
@@ -90,7 +91,7 @@ impl TryFrom<RuleDefinition> for IngestRule {
         let query = match (query.trim(), &action) {
             ("", RuleAction::Mask(_)) => "*".to_owned(),
             ("", _) => return Err(invalid("it needs a query; * matches all entries")),
-            _ => query,
+            _ => to_stored_text(&query),
         };
         Ok(Self { name, query, action })
     }
@@ -98,6 +99,7 @@ impl TryFrom<RuleDefinition> for IngestRule {
 
 impl From<IngestRule> for RuleDefinition {
     fn from(IngestRule { name, query, action }: IngestRule) -> Self {
+        let query = from_stored_text(&query);
         let mut definition = Self { name, query, action: action.as_str().to_owned(), ..Self::default() };
         match action {
             RuleAction::Drop => {}
@@ -120,4 +122,22 @@ pub fn encode_rules(rules: &[IngestRule]) -> Result<Vec<u8>, RuleError> {
     let fits = |value: &Vec<u8>| rules.len() <= RULES_MAX && value.len() <= SETTING_VALUE_LEN_MAX;
     let value = IngestRule::encode_all(rules).ok().filter(fits).ok_or(RuleError::TooMany)?;
     RuleSet::new("", rules).map(|_| value)
+}
+
+/// Returns a new setting value with the stored query of each rule whose text is unchanged. An earlier release
+/// may have stored it, and applying the same resource again must not change what a rule means.
+#[must_use]
+pub fn keep_unchanged_queries(value: Vec<u8>, stored: &[u8]) -> Vec<u8> {
+    let merged = || {
+        let (mut rules, stored) =
+            (IngestRule::decode_all(&value).ok()?, IngestRule::decode_all(stored).ok()?);
+        for old in stored {
+            let text = to_stored_text(&old.query);
+            if let Some(rule) = rules.iter_mut().find(|rule| rule.name == old.name && rule.query == text) {
+                rule.query = old.query;
+            }
+        }
+        IngestRule::encode_all(&rules).ok()
+    };
+    (value != stored).then(merged).flatten().unwrap_or(value)
 }

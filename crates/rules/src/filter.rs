@@ -6,7 +6,7 @@ use siltstone_core::pattern::{PatternHash, Split, split};
 use siltstone_core::{Entry, Severity, Value};
 use siltstone_line::{is_access_field, is_timing_field, pattern_of_line};
 use siltstone_query::predicate::{has_matching_element, is_matching, parents, verbatim_text};
-use siltstone_query::{Expr, Field, ParseOptions, Predicate, Text, parse};
+use siltstone_query::{Expr, Field, ParseOptions, Predicate, Text, from_stored_text, parse};
 
 /// An expression whose clauses know which text they require.
 pub(crate) enum Filter {
@@ -19,7 +19,8 @@ pub(crate) enum Filter {
 impl Filter {
     /// Returns the reason if the query cannot be the filter of a rule.
     pub(crate) fn parse(namespace: &str, text: &str, prefilter: &mut Prefilter) -> Result<Self, String> {
-        let query = parse(text, &ParseOptions { now_ns: 0 }).map_err(|error| error.to_string())?;
+        let query =
+            parse(&from_stored_text(text), &ParseOptions { now_ns: 0 }).map_err(|error| error.to_string())?;
         let has_time = query.expr.clauses().iter().any(|clause| matches!(clause, Expr::Time(_)));
         if !query.is_only_filter() || query.near.is_some() || has_time {
             return Err("the query must be a filter without stages, subqueries, near: or times".to_owned());

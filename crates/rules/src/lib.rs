@@ -20,5 +20,5 @@ mod mask_test;
 mod rules_test;
 
 pub use apply::{RuleEffect, RuleRun, RuleSet, text_bytes};
-pub use definition::{RuleDefinition, RuleError, encode_rules};
+pub use definition::{RuleDefinition, RuleError, encode_rules, keep_unchanged_queries};
 pub use masked_id::MaskedIdKey;

@@ -239,6 +239,28 @@ fn invalid_rules_are_rejected_with_their_reason() {
     assert_eq!(encode_rules(&vec![rule("a", RuleAction::Drop); 33]), Err(RuleError::TooMany));
 }
 
+#[test]
+fn a_pair_is_a_field_filter_in_a_new_rule_and_words_in_one_of_an_earlier_release() {
+    let dropped = |setting: &[u8]| {
+        let rules = RuleSet::new("shop", &IngestRule::decode_all(setting).unwrap()).unwrap();
+        ["status=200", "status=502 upstream_status=200"]
+            .map(|body| !RuleRun::new(&rules).keeps(&rules, &mut entry(body), &mut String::new(), 0))
+    };
+    let setting = |query: &str| {
+        let [name, action, query] = ["test", "drop", query].map(str::to_owned);
+        let definition = RuleDefinition { name, action, query, ..RuleDefinition::default() };
+        encode_rules(&[definition.try_into().unwrap()]).unwrap()
+    };
+    assert_eq!(dropped(&setting("status=200")), [true, false]);
+
+    let earlier = rule("status=200", RuleAction::Drop);
+    let stored = IngestRule::encode_all(std::slice::from_ref(&earlier)).unwrap();
+    assert_eq!(dropped(&stored), [true, true]);
+    assert_eq!(dropped(&setting(&RuleDefinition::from(earlier).query)), [true, true], "as it is listed");
+    assert_eq!(keep_unchanged_queries(setting("status=200"), &stored), stored);
+    assert_eq!(dropped(&keep_unchanged_queries(setting("status:[200]"), &stored)), [true, false]);
+}
+
 const NOISE: &str = concat!(
     r#"(token|password|_key|bearer |://|eyj|%40|\\u00|\x1b\[|0m|4111|1111|cvv|ssn|"#,
     r#"cookie|authorization|value|&#|-----begin |[ a1é@%:=\\"'.,;<>/\[\]{}\x00-]){0,24}"#

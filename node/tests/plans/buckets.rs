@@ -20,7 +20,7 @@ pub(super) struct Buckets {
 pub(super) const BUCKETS: &[Buckets] = &[
     Buckets { text: "60s", step_s: 60, origin_s: 0 },
     Buckets { text: "7s", step_s: 7, origin_s: 0 },
-    Buckets { text: "1w", step_s: 7 * DAY_S, origin_s: 0 },
+    Buckets { text: "1w", step_s: 7 * DAY_S, origin_s: MONDAY_S },
     Buckets { text: r#"2m, "Asia/Kathmandu""#, step_s: 120, origin_s: 60 },
     Buckets { text: r#"1d, "-00:03""#, step_s: DAY_S, origin_s: 180 },
     Buckets { text: r#"week, "-00:03""#, step_s: 7 * DAY_S, origin_s: MONDAY_S + 180 },

@@ -197,8 +197,10 @@ impl Call {
             ("rate", "") => rounded(group.len() as f64 / seconds),
             ("first" | "last", _) => {
                 let value = if self.function == "first" { values.first() } else { values.last() };
-                value.map_or(Expected::Null, |value| {
-                    number_of(value).map_or_else(|| Expected::Text(text_of(value)), Expected::Exact)
+                value.map_or(Expected::Null, |value| match value {
+                    Value::Int(number) => Expected::Exact(*number as f64),
+                    Value::Float(number) => Expected::Exact(*number),
+                    _ => Expected::Text(text_of(value)),
                 })
             }
             _ if numbers.is_empty() => Expected::Null,

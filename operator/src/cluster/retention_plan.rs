@@ -11,6 +11,7 @@ use siltstone_format::manifest::{
     RetentionSchedule, RuleAction, RuleSource, retention_key,
 };
 use siltstone_metadata_client::admin::Setting;
+use siltstone_rules::keep_unchanged_queries;
 use std::collections::BTreeMap;
 
 /// The value of a marker. That of a namespace's retention or rules has the namespace's UID instead, unless an
@@ -70,7 +71,12 @@ pub(super) fn plan(known: &[Setting], desired: &DesiredSettings, now: Timestamp)
         let key = Some(RuleSource::Resource.key(name)).filter(|key| !known.contains_key(key.as_str()))?;
         Some((key, invalid.valid_masks.clone()?))
     });
-    let settings: Settings = desired.settings.clone().into_iter().chain(first_masks).collect();
+    let keep_queries = |(key, value): (String, Vec<u8>)| match known.get(key.as_str()) {
+        Some(stored) if key.starts_with(RULES_PREFIX) => (key, keep_unchanged_queries(value, stored)),
+        _ => (key, value),
+    };
+    let settings: Settings =
+        desired.settings.clone().into_iter().map(keep_queries).chain(first_masks).collect();
     let mut planner =
         Planner { known: &known, desired, now_ms: now.as_millisecond(), plan: SettingsPlan::default() };
     // A marker is written before its setting and removed after it, so a crash in between never leaves an

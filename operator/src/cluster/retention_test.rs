@@ -194,3 +194,20 @@ fn index_limits_stay_until_the_index_resources_are_listed() {
     assert_eq!(removed(&known, &after), ["wT/bank", "wi/ default"]);
     assert_eq!(removed(&known, &DesiredSettings { only: Some("shop".to_owned()), ..after }), ["wi/ default"]);
 }
+
+#[test]
+fn an_unchanged_rule_keeps_the_query_that_an_earlier_release_stored() {
+    let value = |query: &str| {
+        let rule = IngestRule { name: "ok".to_owned(), query: query.to_owned(), action: RuleAction::Drop };
+        IngestRule::encode_all(&[rule]).unwrap()
+    };
+    let key = RuleSource::Resource.key("shop");
+    let known = [Setting { key: key.clone(), value: value("status=200") }, marker(&key, b"uid")];
+    for (query, is_written) in [("status=200", false), ("status=204", true)] {
+        let [name, action, query] = ["ok", "drop", query].map(str::to_owned);
+        let rule = siltstone_rules::RuleDefinition { name, action, query, ..Default::default() };
+        let settings = [(key.clone(), value(&IngestRule::try_from(rule).unwrap().query))].into();
+        let desired = DesiredSettings { settings, ..with_shop("uid", false) };
+        assert_eq!(written(&known, &desired).len(), usize::from(is_written));
+    }
+}

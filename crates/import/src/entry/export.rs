@@ -1,10 +1,16 @@
-//! Applies the import options to entries from Loki and OTLP exports.
+//! Applies the import options to entries from the exports of Siltstone, Loki and OTLP.
 
 use super::{EntryFactory, EntryResult, ParseNotes, ParsedEntry, RecordRejection, within_limit};
 use crate::batch::LineRejectionReason;
 use siltstone_core::{Entry, Severity, Value};
 
 impl EntryFactory {
+    /// Returns whether Siltstone's exports are recognized. A user who maps the body or selects vectors has
+    /// described the records instead.
+    pub(crate) const fn reads_own_exports(&self) -> bool {
+        !self.is_body_mapped && !self.is_of_shards && self.vector_columns.is_none()
+    }
+
     /// A flag takes precedence over a label, as it does over a shipper's keys. The replaced value becomes an
     /// attribute, named as Prometheus does.
     pub(crate) fn entry_of_export(&self, mut entry: Entry) -> EntryResult {

@@ -32,6 +32,11 @@ pub(super) fn entry_with_fields(
         reason: LineRejectionReason::InvalidUtf8,
         detail: format!("invalid byte at column {}", error.valid_up_to() + 1),
     })?;
+    if maker.reads_own_exports()
+        && let Some(entry) = super::own_export::entry_of_json(text)
+    {
+        return maker.entry_of_export(entry);
+    }
     let read = |object_text: &str| {
         let mut object = Object {
             tokens: Tokenizer::new(object_text),

@@ -6,6 +6,7 @@
 
 mod container;
 mod json;
+mod own_export;
 mod pending;
 mod record;
 mod table;

@@ -1,6 +1,7 @@
 //! CSV tables as exported by spreadsheets and consoles: a header, then one record per row. Source: RFC 4180.
 //! Semicolons and tabs are accepted too, because spreadsheets use them in locales with a decimal comma.
 
+use super::own_export;
 use super::table_time::{Row, TimeColumn};
 use crate::entry::{EntryFactory, EntryResult, RecordText, SourceValue};
 use crate::mapping::Field;
@@ -165,8 +166,14 @@ impl CsvTable {
     /// Builds an entry from a record.
     pub(super) fn entry(&self, record: &[u8], maker: &EntryFactory) -> EntryResult {
         let record = String::from_utf8_lossy(record);
-        let mut gather = maker.gather(None);
         let mut row = self.columns(&record);
+        if maker.reads_own_exports()
+            && self.names == own_export::CSV_COLUMNS
+            && let Some(entry) = own_export::entry_of_csv(&row)
+        {
+            return maker.entry_of_export(entry);
+        }
+        let mut gather = maker.gather(None);
         if let Some((index, time)) =
             self.time.as_ref().and_then(|time| Some((time.index, time.rewritten(&row)?)))
         {

@@ -5,7 +5,7 @@ use super::regex::{COMPILED_BYTES_MAX, parse};
 use crate::needle::Needle;
 use regex_automata::util::captures::Captures;
 use regex_automata::{PatternID, meta};
-use regex_syntax::hir::{Class, Hir, HirKind};
+use regex_syntax::hir::{Class, Hir, HirKind, Look};
 use serde::{Deserialize, Serialize};
 use std::hash::{Hash, Hasher};
 use std::ops::Range;
@@ -27,6 +27,13 @@ struct Compiled {
     pattern: String,
     regex: meta::Regex,
     required: Vec<Needle>,
+    /// Whether it has `$`, which also matches before the line end.
+    has_end: bool,
+}
+
+/// Removes the final line break, which some senders keep.
+pub(crate) fn without_line_end(line: &[u8]) -> &[u8] {
+    line.strip_suffix(b"\n").map_or(line, |line| line.strip_suffix(b"\r").unwrap_or(line))
 }
 
 impl LineRegex {
@@ -39,7 +46,8 @@ impl LineRegex {
             .configure(config)
             .build_from_hir(&hir)
             .map_err(|_| MatcherError::TooLarge)?;
-        Ok(Self(Arc::new(Compiled { pattern: pattern.to_owned(), regex, required: required(&hir) })))
+        let has_end = hir.properties().look_set().contains(Look::End);
+        Ok(Self(Arc::new(Compiled { pattern: pattern.to_owned(), regex, required: required(&hir), has_end })))
     }
 
     /// Returns the original text.
@@ -52,6 +60,7 @@ impl LineRegex {
     #[must_use]
     pub fn is_match(&self, line: &[u8]) -> bool {
         self.0.regex.is_match(line)
+            || (self.0.has_end && line.ends_with(b"\n") && self.0.regex.is_match(without_line_end(line)))
     }
 
     /// Returns the byte ranges of the matches in a line.
@@ -73,7 +82,9 @@ impl LineRegex {
     /// Calls `each` with the named groups of the first match, numbered from 0.
     pub(crate) fn captures(&self, text: &str, each: &mut dyn FnMut(usize, &str)) {
         let mut slots = vec![None; self.0.regex.group_info().slot_len()];
-        if self.0.regex.search_slots(&text.into(), &mut slots).is_none() {
+        let mut finds = |line: &[u8]| self.0.regex.search_slots(&line.into(), &mut slots).is_some();
+        let line = without_line_end(text.as_bytes());
+        if !(finds(line) || (line.len() < text.len() && finds(text.as_bytes()))) {
             return;
         }
         let named = slots.chunks(2).zip(self.group_names()).filter(|(_, name)| name.is_some());

@@ -12,6 +12,7 @@ mod regex;
 
 pub use characters::CharacterSet;
 pub use line::LineRegex;
+pub(crate) use line::without_line_end;
 pub(crate) use regex::has_separator;
 
 use fold::fold;

@@ -2,12 +2,12 @@
 
 use super::error::{ParseProblem, Span};
 use super::lower::{self, Lowered};
-use super::{ParseOptions, container, hints, lexer, parser};
+use super::{ParseOptions, container, hints, lexer, pairs, parser};
 use crate::expr::Expr;
 
 pub(super) fn parse_filter(text: &str, options: &ParseOptions) -> Result<Lowered, (ParseProblem, Span)> {
     let read = |text: &str| {
-        let tokens = lexer::lex(text)?;
+        let tokens = pairs::split(text, lexer::lex(text)?);
         let hint = hints::of_pasted_line(text, &tokens);
         let mut lowered = lower::lower(parser::parse_tokens(tokens, text.len())?, options, 0)?;
         lowered.hints.splice(..0, hint);

@@ -9,8 +9,10 @@ use super::token::{Comparison, FieldName, Spanned, Token, Value, Word, WordForm}
 use crate::expr::{Number, Predicate};
 use crate::matcher::has_separator;
 use crate::names::{NameSyntax, NameUse, edits, read_into};
+use crate::number::is_long_integer;
 use crate::reserved::{ReservedField, is_name_part, is_name_start};
 use siltstone_core::Severity;
+use std::ops::Bound;
 
 pub(super) const SEVERITY_NAMES: [&str; 7] =
     ["trace", "debug", "info", "warn", "error", "fatal", "unspecified"];
@@ -68,6 +70,22 @@ pub(super) fn of_predicate(name: &FieldName, predicate: &Predicate, span: Span, 
     }
 }
 
+/// The index compares numbers as floats beyond 64 bits, where neighboring ids are equal.
+pub(super) fn of_bounds(name: &FieldName, bounds: [Bound<&str>; 2], span: Span, hints: &mut Vec<Hint>) {
+    for bound in bounds {
+        if let Bound::Included(text) | Bound::Excluded(text) = bound
+            && is_long_integer(text)
+        {
+            let name = &name.text;
+            push_once(
+                hints,
+                span,
+                format!("a filter rounds {text}: | where {name} > {text} compares exactly"),
+            );
+        }
+    }
+}
+
 /// `"*probe*"` is a wildcard in other languages.
 pub(super) fn of_value(word: &Word, span: Span, hints: &mut Vec<Hint>) {
     if word.is_quoted
@@ -115,6 +133,23 @@ pub(super) fn of_conjunction(parts: &[Ast], hints: &mut Vec<Hint>) {
             _ => continue,
         };
         push_once(hints, *span, text);
+    }
+}
+
+/// Records the names in `status = 500` and `"status"=500`, which are words.
+pub(super) fn of_loose_signs(parts: &[Ast], names: &mut Vec<NameUse>) {
+    for pair in parts.windows(2) {
+        if let [
+            Ast::Clause(Clause { field: None, value: Value::Word(name), span, .. }),
+            Ast::Clause(Clause { field: None, value: Value::Word(sign), span: sign_span, .. }),
+        ] = pair
+            && !sign.is_quoted
+            && sign.text.starts_with('=')
+            && name.text.starts_with(is_name_start)
+        {
+            let span = Span { start: span.start, end: sign_span.end };
+            names.push(NameUse { name: name.text.clone(), written: NameSyntax::AsText, span });
+        }
     }
 }
 
@@ -195,11 +230,11 @@ pub(super) fn of_word(word: &Word, span: Span, names: &mut Vec<NameUse>, hints: 
     push_once(hints, span, text);
 }
 
-/// The name in `status=500`, `status:` and `status>high`.
+/// The name in `status=500,`, `status:` and `status>high`.
 fn name_before_sign(text: &str) -> Option<&str> {
     let at = text.find(|character| !is_name_part(character))?;
     let (name, rest) = text.split_at(at);
-    let is_field = matches!(rest.as_bytes(), [b':'] | [b'=' | b'<' | b'>', _, ..]);
+    let is_field = matches!(rest.as_bytes(), [b':' | b'='] | [b'=' | b'<' | b'>', _, ..]);
     (is_field && name.starts_with(is_name_start)).then_some(name)
 }
 

@@ -7,7 +7,7 @@ use super::token::{Comparison, Edge, FieldName, RangeValue, Value, Word, WordFor
 use super::{Hint, ParseOptions, hints, near, network_of, time_range};
 use crate::display::has_words;
 use crate::expr::{Expr, Field, Literal, Number, Predicate, Text, ValueSet};
-use crate::names::{NameUse, read_into};
+use crate::names::{NameSyntax, NameUse, read_into};
 use crate::reserved::ReservedField;
 use crate::words::{text_of, tokens_of};
 use crate::{Needle, QuantityRange};
@@ -71,6 +71,7 @@ impl Lowerer<'_> {
         Ok(match tree {
             Ast::And(parts) => {
                 hints::of_conjunction(&parts, &mut self.hints);
+                hints::of_loose_signs(&parts, &mut self.names);
                 let parts = self.without_punctuation(parts);
                 Expr::And(self.exprs(parts)?)
             }
@@ -108,6 +109,25 @@ impl Lowerer<'_> {
             return self.text(clause, false);
         };
         let reserved = if name.is_quoted { None } else { ReservedField::from_name(&name.text) };
+        if reserved.is_none() || name.written != NameSyntax::Pair {
+            return self.field(clause, name, reserved);
+        }
+        // Lines have `pod=web-1` and `severity=NOTICE` too, and must match themselves when pasted.
+        match self.field(clause, name, reserved) {
+            Ok(built_in) => {
+                let in_line = attribute_condition(clause, name, self.attribute(clause, name)?);
+                Ok(Expr::Or(vec![built_in, in_line]))
+            }
+            Err(_) => self.field(clause, name, None),
+        }
+    }
+
+    fn field(
+        &mut self,
+        clause: &Clause,
+        name: &FieldName,
+        reserved: Option<ReservedField>,
+    ) -> Result<Expr, Failure> {
         let is_typed = matches!(
             reserved,
             Some(ReservedField::Severity | ReservedField::Timestamp | ReservedField::Pattern)
@@ -139,7 +159,9 @@ impl Lowerer<'_> {
                     return Ok(expr);
                 }
                 let predicate = self.attribute(clause, name)?;
-                hints::of_predicate(name, &predicate, clause.span, &mut self.hints);
+                if !matches!(clause.value, Value::Word(Word { is_quoted: true, .. })) {
+                    hints::of_predicate(name, &predicate, clause.span, &mut self.hints);
+                }
                 let written = name.written;
                 self.names.push(NameUse {
                     name: name.text.clone(),
@@ -272,6 +294,7 @@ impl Lowerer<'_> {
                 (Bound::Included(written.as_str()), Bound::Unbounded)
             }
         };
+        hints::of_bounds(name, [lower, upper], clause.span, &mut self.hints);
         let (lower_span, upper_span) = if let Value::Range(range) = &clause.value {
             (range.lower.span, range.upper.span)
         } else {

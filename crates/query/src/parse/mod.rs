@@ -11,17 +11,21 @@ mod lexer;
 mod list;
 mod lower;
 mod near;
+mod pairs;
 mod parser;
 mod render;
 mod scan;
 mod split;
 mod stages;
+mod stored;
+mod strict;
 mod terms;
 mod time_range;
 mod token;
 
 pub use error::{ParseError, ParseProblem, Span};
 pub use stages::{StageProblem, has_stages, split_stages};
+pub use stored::{from_stored_text, to_stored_text};
 
 pub(crate) use help::quote;
 pub(crate) use split::{StageKind, StageText, boundaries, candidates, stage_at, unquote, unquoted};

@@ -4,6 +4,7 @@
 use super::ast::{Ast, Clause};
 use super::error::{ParseProblem, Span};
 use super::token::{Comparison, Value, WordForm};
+use crate::names::NameSyntax;
 use crate::reserved::ReservedField;
 
 type Failure = (ParseProblem, Span);
@@ -39,7 +40,9 @@ pub(super) fn take(tree: Ast) -> Result<(Option<Ast>, Option<String>), Failure> 
 
 fn is_near(clause: &Clause) -> bool {
     clause.field.as_deref().is_some_and(|name| {
-        !name.is_quoted && ReservedField::from_name(&name.text) == Some(ReservedField::Near)
+        !name.is_quoted
+            && name.written != NameSyntax::Pair
+            && ReservedField::from_name(&name.text) == Some(ReservedField::Near)
     })
 }
 

@@ -106,8 +106,6 @@ fn words_with_punctuation_are_phrases() {
     assert_eq!(expr("10.0.0.1"), phrase(&["10", "0", "0", "1"]));
     assert_eq!(expr("foo-bar"), phrase(&["foo", "bar"]));
     assert_eq!(expr("/api/v1"), phrase(&["api", "v1"]));
-    assert_eq!(expr("user=alice"), phrase(&["user", "alice"]));
-    assert_eq!(expr("user=\"Alice Smith\""), phrase(&["user", "alice", "smith"]));
     assert_eq!(expr("12:30:45"), phrase(&["12", "30", "45"]));
     assert_eq!(expr("https://example.com"), phrase(&["https", "example", "com"]));
     assert_eq!(expr("std::io::Error"), phrase(&["std", "io", "error"]));
@@ -361,7 +359,7 @@ fn hints_flag_likely_mistakes() {
     let hint =
         |text: &str| query(text).hints.iter().map(|hint| hint.text.clone()).collect::<Vec<_>>().join("; ");
     assert_eq!(hint("a and b"), "and is read as a search term: the operator is AND");
-    assert_eq!(hint("severity=error"), "severity= is read as text: the field is written severity:value");
+    assert_eq!(hint("severity=error,"), "severity= is read as text: the field is written severity:value");
     assert_eq!(hint("pod: web-1"), "pod: is read as text: the field is written pod:value");
     assert_eq!(
         hint("timeout | refused | declined"),
@@ -517,5 +515,37 @@ fn canonical_text_distinguishes_whole_values_from_words() {
         r#""not"!=7"#,
     ] {
         assert_eq!(expr(text).to_string(), text);
+    }
+}
+
+#[test]
+fn a_pair_compares_the_whole_value_of_a_field() {
+    for (pair, same) in [
+        ("status=500", "status:[500]"),
+        ("status==500", "NOT status!=500"),
+        ("-user=Ann", "user!=Ann"),
+        (r#"user="Ann \"A\" Lee""#, r#"user:"Ann \"A\" Lee""#),
+        (r#"err="a\nb""#, "err:\"a\nb\""),
+        ("route=/api/v1* user=*", r#"route:"/api/v1"* user:*"#),
+        ("slow (status=500 OR status=502)", "slow (status:[500] OR status:[502])"),
+        ("(status=500) -(a=1 b=2)", "status:[500] -(a:[1] b:[2])"),
+        ("level=error", r#""level":"error" OR severity:error"#),
+        ("pod=web-1", r#"pod:web-1 OR "pod":"web-1""#),
+        ("severity=loud near=x", r#""severity":"loud" "near":"x""#),
+    ] {
+        assert_eq!(expr(pair), expr(same), "{pair}");
+    }
+}
+
+#[test]
+fn a_pair_that_is_no_field_of_its_line_is_text() {
+    for (pair, words) in [
+        (r"status\=500", r#""status 500""#),
+        ("failed (status=500 try=2)", r#"failed "status 500" "try 2""#),
+        ("a=1, b=[2] c=?", r#""a 1" "b 2" c"#),
+        ("call=run(1)", r#""call run" 1"#),
+        ("query:(a=1 OR b=2)", r"query:a\=1 OR query:b\=2"),
+    ] {
+        assert_eq!(expr(pair), expr(words), "{pair}");
     }
 }

@@ -2,6 +2,7 @@
 //! ordering operators give an invalid result.
 
 use crate::expr::{Literal, Number};
+use crate::number::is_long_integer;
 use crate::time::SECOND_NS;
 use crate::value::{Datum, Measure, MeasureKind};
 use serde::{Deserialize, Serialize};
@@ -48,6 +49,11 @@ impl Comparison {
         matches!(self, Self::Equal | Self::NotEqual)
     }
 
+    /// As in filters, the texts `007` and `7` are different values.
+    fn compares_spelling(self, left: Measure, right: Measure) -> bool {
+        self.is_equality() && [left.0, right.0] == [MeasureKind::Number; 2]
+    }
+
     fn decide(self, order: Option<Ordering>, is_null: bool) -> Datum<'static> {
         Datum::Bool(match (self, order) {
             (_, None) if is_null || self.is_equality() => self == Self::NotEqual,
@@ -64,7 +70,14 @@ impl Comparison {
     pub(super) fn apply(self, left: Datum<'_>, right: Datum<'_>, unit_ns: Option<i64>) -> Datum<'static> {
         let is_null = left == Datum::Null || right == Datum::Null;
         let order = match (left.rank(), right.rank()) {
-            (Some(left), Some(right)) => left.compare(right, unit_ns),
+            (Some(own), Some(other)) => own.compare(other, unit_ns).map(|order| {
+                order.then_with(|| match (&left, &right) {
+                    (Datum::Text(left), Datum::Text(right)) if self.compares_spelling(own, other) => {
+                        left.cmp(right)
+                    }
+                    _ => left.order_of_digits(&right, own),
+                })
+            }),
             (Some(_), None) | (None, Some(_)) if !self.is_equality() => None,
             _ => left.into_text().zip(right.into_text()).map(|(left, right)| left.cmp(&right)),
         };
@@ -88,7 +101,20 @@ impl Comparison {
             (Some(wanted), Datum::Measure(own @ Measure(MeasureKind::Duration, _))) => {
                 own.compare(wanted, Some(SECOND_NS))
             }
-            (Some(wanted), _) => value.measure().and_then(|own| own.compare(wanted, unit_ns)),
+            (Some(wanted), _) => value.measure().and_then(|own| {
+                Some(own.compare(wanted, unit_ns)?.then_with(|| match value {
+                    // The group key of a number is its shortest text, and equals any spelling of it.
+                    Datum::Text(text) if self.compares_spelling(own, wanted) && **text != *literal.text => {
+                        let is_shortest = !is_long_integer(text) && own.text() == **text;
+                        if is_shortest && !is_long_integer(&literal.text) {
+                            Ordering::Equal
+                        } else {
+                            Ordering::Less
+                        }
+                    }
+                    _ => value.order_of_digits(&Datum::Text(literal.text.as_str().into()), own),
+                }))
+            }),
             (None, Datum::Measure(Measure(kind, _))) if *kind != MeasureKind::Time => None,
             (None, _) => value.borrowed().into_text().map(|text| (*text).cmp(&literal.text)),
         };

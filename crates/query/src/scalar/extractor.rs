@@ -1,6 +1,6 @@
 //! The patterns of `extract` and `regexp`.
 
-use crate::matcher::LineRegex;
+use crate::matcher::{LineRegex, without_line_end};
 use crate::needle::Needle;
 use memchr::memmem::Finder;
 use serde::{Deserialize, Serialize};
@@ -115,9 +115,10 @@ impl Extractor {
         let (mut rest, mut found) = (text, Vec::new());
         for (index, (name, Delimiter(literal))) in parts.iter().enumerate() {
             let is_end = index > 0 && literal.needle().is_empty();
-            let Some(at) = (if is_end { Some(rest.len()) } else { literal.find(rest.as_bytes()) }) else {
-                return;
-            };
+            let rest_bytes = rest.as_bytes();
+            let end =
+                if is_end { Some(without_line_end(rest_bytes).len()) } else { literal.find(rest_bytes) };
+            let Some(at) = end else { return };
             found.extend(name.as_ref().map(|_| &rest[..at]));
             rest = &rest[at + literal.needle().len()..];
         }

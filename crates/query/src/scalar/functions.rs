@@ -49,6 +49,7 @@ impl TryFrom<usize> for ScalarFunction {
 
 impl ScalarFunction {
     pub(crate) const IF: Self = Self(0);
+    pub(crate) const COALESCE: Self = Self(1);
 
     pub(crate) fn names() -> impl Iterator<Item = &'static str> {
         FUNCTIONS.iter().map(|(name, ..)| *name)

@@ -14,6 +14,7 @@ pub use functions::ScalarFunction;
 use crate::expr::Expr;
 use crate::matcher::LineRegex;
 use crate::pipeline::EntryField;
+use crate::predicate::array_elements;
 use crate::value::{Datum, Measure, MeasureKind};
 use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
@@ -61,7 +62,7 @@ pub enum Operation {
     Capture(Extractor, usize),
     /// Replaces the matches in the first operand with the second.
     ReplaceRegex(LineRegex),
-    /// The input of a numeric aggregation. Any other value is invalid.
+    /// The input of a numeric aggregation. An array stays as it is, and any other value is invalid.
     Amount {
         /// The kind to convert to, if any.
         kind: Option<MeasureKind>,
@@ -156,7 +157,11 @@ impl Scalar {
                 functions::replaced(&text, regex.find_iter(text.as_bytes()), &operands.text(1)?)?
             }
             Operation::Amount { kind, unit_ns, accepts_time } => {
-                let measure = operands.measure(0)?;
+                let value = operands.present(0)?;
+                let Some(measure) = value.measure() else {
+                    let is_array = matches!(&value, Datum::Text(text) if array_elements(text).is_some());
+                    return Ok(if is_array { value } else { Datum::Invalid });
+                };
                 let kind = kind.unwrap_or(measure.0);
                 let amount =
                     measure.amount_as(kind, *unit_ns).filter(|_| *accepts_time || kind != MeasureKind::Time);
@@ -194,6 +199,12 @@ impl EntryField {
     #[must_use]
     pub fn null() -> Self {
         Operation::Constant(Datum::Null).of([]).into()
+    }
+
+    /// Returns the field that has another's value where this one is null.
+    #[must_use]
+    pub fn or_else(self, other: Self) -> Self {
+        Operation::Call(ScalarFunction::COALESCE).of([self.into(), other.into()]).into()
     }
 }
 

@@ -7,7 +7,7 @@ use super::rule::{
 use crate::convert::wire_changes;
 use crate::table::wire_table_row;
 use siltstone_core::{NamespaceSet, Principal, ReadScope};
-use siltstone_query::{Expr, Field, Literal, ParseOptions, Pipeline, Predicate, parse};
+use siltstone_query::{Expr, Field, Literal, ParseOptions, Pipeline, Predicate, from_stored_text, parse};
 use siltstone_render::table::cell_text;
 use siltstone_render::{explanation, suspects_summary, time_text};
 use siltstone_search::changes::example_of;
@@ -102,7 +102,7 @@ impl RuleWindow<'_> {
     }
 
     async fn table_rows(&self) -> Result<(Vec<AlertRow>, ResponseInfo), AlertError> {
-        let mut request = self.request(&self.rule.definition.query);
+        let mut request = self.request(&from_stored_text(&self.rule.definition.query));
         if !matches!(self.engine.pipeline(&request), Some(Pipeline::Stats(_))) {
             request.query = counting(&request.query);
         }
@@ -136,7 +136,7 @@ impl RuleWindow<'_> {
         // An incident is found only while it began in the last third of the baseline, so that grows with it.
         let age_ns = before.values().next().map_or(0, |active| self.end_ns.saturating_sub(active.since_ns));
         let baseline_ns = age_ns.saturating_mul(4).max(baseline_ns).min(DAY_NS);
-        let query = self.rule.definition.query.clone();
+        let query = from_stored_text(&self.rule.definition.query);
         let request = QueryRequest {
             start_ns: Some(self.start_ns().saturating_sub(baseline_ns)),
             ..self.request(&query)

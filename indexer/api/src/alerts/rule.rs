@@ -4,7 +4,7 @@ use super::error::AlertError;
 use siltstone_core::units::{parse_duration_ns, write_duration};
 use siltstone_format::manifest::{ActiveAlert, AlertDefinition, is_namespace_name};
 use siltstone_proto::v1;
-use siltstone_query::{GroupKey, ParseOptions, Pipeline, parse};
+use siltstone_query::{GroupKey, ParseOptions, Pipeline, from_stored_text, parse, to_stored_text};
 use std::collections::BTreeMap;
 
 pub(super) const SECOND_NS: i64 = 1_000_000_000;
@@ -141,7 +141,7 @@ impl Rule {
         let baseline_ns =
             duration_ns("baseline", &baseline, (6 * window_ns).clamp(HOUR_NS, DAY_NS), [window_ns, DAY_NS])?;
         let definition = AlertDefinition {
-            query,
+            query: to_stored_text(&query),
             every_ns,
             window_ns,
             for_ns: duration_ns("for", &pending_for, 0, [0, DAY_NS])?,
@@ -158,7 +158,7 @@ impl Rule {
         v1::AlertRule {
             namespace: self.namespace,
             name: self.name,
-            query,
+            query: from_stored_text(&query),
             suspects: baseline_ns.is_some(),
             every: write_duration(every_ns),
             window: write_duration(window_ns),
@@ -196,6 +196,15 @@ impl Rule {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_pair_is_a_field_filter_in_a_new_rule_and_words_in_one_of_an_earlier_release() {
+        let [namespace, name, query] = ["shop", "errors", "status=500"].map(str::to_owned);
+        let mut rule = Rule::new(v1::AlertRule { namespace, name, query, ..Default::default() }).unwrap();
+        assert_eq!(rule.definition.query, "(status:[500])");
+        rule.definition.query = "status=500".to_owned();
+        assert_eq!(Rule::new(rule.into_wire()).unwrap().definition.query, r"status\=500");
+    }
 
     #[test]
     fn columns_cannot_replace_labels_or_merge_alerts() {

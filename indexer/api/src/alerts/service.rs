@@ -59,13 +59,15 @@ impl AlertsService {
         serve_with(cluster, PeerMethod::PutAlertRule, self, |service, body| async move {
             let v1::OperatorAlertRule { rule, namespace_uid, namespace_created_at_ms } =
                 Message::decode(body).map_err(|error| rejected(ErrorKind::InvalidInput, &error))?;
-            let (rule, manifest) = (rule.unwrap_or_default(), service.metadata.manifest());
+            let (mut rule, manifest) = (rule.unwrap_or_default(), service.metadata.manifest());
             if !manifest.is_owned_by(&rule.namespace, &namespace_uid, namespace_created_at_ms) {
                 return Err(rejected(
                     ErrorKind::Unsupported,
                     &"the logs still belong to an earlier namespace",
                 ));
             }
+            let kept = service.keep_unchanged_query(&mut rule).await;
+            kept.map_err(|error| rejected(error.kind(), &error))?;
             let status = service.put(rule, true).await.map_err(|error| rejected(error.kind(), &error))?;
             Ok(status.encode_to_vec().into())
         });
@@ -74,6 +76,20 @@ impl AlertsService {
             let response = service.delete(&request).await.map_err(|error| rejected(error.kind(), &error))?;
             Ok(response.encode_to_vec().into())
         });
+    }
+
+    /// An earlier release may have stored the same text, and an unchanged resource keeps its meaning.
+    async fn keep_unchanged_query(&self, rule: &mut v1::AlertRule) -> Result<(), AlertError> {
+        let as_stored = siltstone_query::from_stored_text(&rule.query);
+        if as_stored != rule.query {
+            let manifest = self.metadata.linearizable_manifest().await?;
+            let setting = manifest.settings.get(AlertRecord::key(&rule.namespace, &rule.name).as_str());
+            let stored = setting.map(|setting| record_of(setting).definition.query);
+            if stored.is_some_and(|stored| stored == rule.query || stored == as_stored) {
+                rule.query = as_stored;
+            }
+        }
+        Ok(())
     }
 
     async fn authorize(

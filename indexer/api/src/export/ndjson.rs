@@ -57,6 +57,9 @@ pub(super) fn entry(row: &FoundRow, out: &mut Vec<u8>) {
     json(&f64::from(*score), out);
     out.extend_from_slice(b",\"severity\":");
     string(severity.name(), out);
+    if let Some(number) = siltstone_render::severity_number(*severity) {
+        formatted(format_args!(",\"severity_number\":{number}"), out);
+    }
     out.extend_from_slice(b",\"timestamp\":");
     quoted_time(timestamp_ns.unwrap_or_default(), out);
     if flags.is_timestamp_future() {

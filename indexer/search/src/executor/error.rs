@@ -52,12 +52,18 @@ pub enum QueryError {
         /// The items being aggregated.
         what: String,
     },
-    /// A delete negates a condition on a field that no entry has.
+    /// A part of a delete's query has several possible meanings.
+    #[error("cannot delete with an ambiguous query: {reason}")]
+    Ambiguous {
+        /// The part, and how to write it instead.
+        reason: String,
+    },
+    /// A delete names a field that no entry has.
     #[error(
-        "failed to delete: no entry has a field {name:?}, so its negation matches every entry; check the \
-         name, or use * to delete all"
+        "nothing was deleted: no entry has a field {name:?}; check the name, or put the term in double \
+         quotes to delete by text"
     )]
-    NegatedMissingField {
+    UnknownField {
         /// The field.
         name: String,
     },
@@ -92,7 +98,8 @@ impl QueryError {
             Self::View(error) => error.kind(),
             Self::OtherNamespace => ErrorKind::Internal,
             Self::EntryVectors { .. }
-            | Self::NegatedMissingField { .. }
+            | Self::Ambiguous { .. }
+            | Self::UnknownField { .. }
             | Self::NegatedWords
             | Self::StageLimit { .. }
             | Self::TooManyGroups { .. }

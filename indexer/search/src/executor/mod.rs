@@ -26,8 +26,8 @@ use siltstone_query::{Expr, TimeRange};
 use siltstone_runtime::usage::{self, StageTimer};
 use siltstone_segment::required_id;
 use std::cmp::Reverse;
-use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
+use std::sync::{Arc, OnceLock};
 
 /// A collector that can finish early visits leaves in rounds, each this many times larger than the previous
 /// one.
@@ -51,6 +51,8 @@ struct NamespaceFilter {
     /// Without the time range, which most leaves are entirely within.
     expr: Expr,
     range: TimeRange,
+    /// The hash of `expr` in the keys of cached states. After `dedup`, that has megabytes.
+    digest: OnceLock<Option<u128>>,
 }
 
 /// A leaf that a plan must search.
@@ -200,6 +202,7 @@ fn tasks_of(
                 name: Arc::clone(&view.manifest().name),
                 expr,
                 range,
+                digest: OnceLock::new(),
             });
             let leaves =
                 view.leaves().iter().filter(|leaf| bounds.overlaps(leaf.bounds_ns) && select(view, leaf));

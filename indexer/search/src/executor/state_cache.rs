@@ -8,6 +8,7 @@ use siltstone_runtime::read::PlanStateKey;
 use siltstone_runtime::usage::{self, StageTimer};
 use siltstone_segment::LeafPart;
 use std::sync::atomic::{AtomicBool, Ordering};
+use xxhash_rust::xxh3::xxh3_128;
 
 impl Round {
     /// Returns the key of a unit's state and its first bucket, if it may be cached.
@@ -19,7 +20,8 @@ impl Round {
         let is_covered = namespace.range.intersect(&self.range).covers(leaf.bounds_ns);
         let segment = leaf.segment().filter(|_| is_covered && leaf.index().is_none())?;
         let CollectorKey { parameters, first_bucket } = self.plan.cache_key(leaf.rows, leaf.bounds_ns)?;
-        let input = (&*namespace.name, &namespace.expr, leaf.deleted.version(), part.index, part.count);
+        let digest = (*namespace.digest.get_or_init(|| Some(xxh3_128(&encode(&namespace.expr).ok()?))))?;
+        let input = (&*namespace.name, digest.to_le_bytes(), leaf.deleted.version(), part.index, part.count);
         let key = encode(&(self.plan.name(), &*parameters, input)).ok()?;
         Some((PlanStateKey::new(segment.id, &key), first_bucket))
     }

@@ -4,8 +4,9 @@
 //! Not handled here: removing the bytes (`siltstone-jobs`, `purge`).
 
 use super::delete_preview::DeletePreview;
-use super::resolve::ParsedQuery;
+use super::resolve::{ParsedQuery, ResolvedQuery};
 use super::service::on_query_thread;
+use super::whole_matches::whole_matches;
 use super::{SearchEngine, SearchError};
 use crate::executor::execute;
 use crate::plan::{Bitmaps, Plan, RowFilter};
@@ -161,6 +162,9 @@ impl SearchEngine {
         if !query.is_only_filter() {
             return reject("stages; remove everything from the first |");
         }
+        if let Some(reason) = query.ambiguity() {
+            return Err(QueryError::Ambiguous { reason }.into());
+        }
         let range = TimeRange { start_ns: start_ns.unwrap_or(i64::MIN), end_ns: end_ns.unwrap_or(i64::MAX) };
         if range.start_ns >= range.end_ns {
             return Err(SearchError::Time);
@@ -171,14 +175,19 @@ impl SearchEngine {
         let notes = Arc::new(Mutex::new((Vec::new(), DeletePreview::default())));
         let noted = notes.clone();
         let find = move |views: &[NamespaceView]| {
-            let resolved = parsed.read_strictly(views, &plans)?;
-            let preview = has_preview.then(|| DeletePreview::of(views, &resolved.filter)).transpose();
-            let failure = preview.as_ref().err().map(|error| format!("no preview: {error}"));
-            *noted.lock() = (
-                resolved.hints.into_iter().chain(failure).collect(),
-                preview.ok().flatten().unwrap_or_default(),
-            );
-            matching_rows(views, resolved.filter)
+            let ResolvedQuery { filter, mut hints, .. } = parsed.read_strictly(views, &plans)?;
+            let (rows, partial) = whole_matches(views, &parsed.query.identifiers(), &filter)?;
+            hints.extend((partial > 0).then(|| {
+                format!(
+                    "entries that have an address or id only within a longer one or with other separators \
+                     are kept: {partial}; contains(\"TEXT\") matches any part of a line"
+                )
+            }));
+            let only = (partial > 0).then_some(&rows);
+            let preview = has_preview.then(|| DeletePreview::of(views, filter, only)).transpose();
+            hints.extend(preview.as_ref().err().map(|error| format!("no preview: {error}")));
+            *noted.lock() = (hints, preview.ok().flatten().unwrap_or_default());
+            Ok(rows)
         };
         let mut outcome = self.delete_rows(scope, &namespace, min_commit, dry_run, find).await?;
         let (hints, preview) = std::mem::take(&mut *notes.lock());

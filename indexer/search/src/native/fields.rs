@@ -51,6 +51,9 @@ impl SearchEngine {
                     let hint = query::array_hint(&field, found.values.iter().map(|count| &*count.value));
                     return Ok((found, hint));
                 }
+                if let Some(hint) = query::tag_hint(views, filter.range, &field)? {
+                    return Ok((found, Some(hint)));
+                }
                 let names = query::field_names(views, query::hint_range(views, filter.range))?;
                 let meant = similar_name(&field, names.iter().map(String::as_str).chain(TAGS))
                     .filter(|meant| *meant != field);

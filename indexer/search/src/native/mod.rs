@@ -32,6 +32,7 @@ mod status;
 mod table;
 mod tail;
 mod validated;
+mod whole_matches;
 
 pub use crate::plan::cell::Cell;
 pub use crate::query::{ColumnKind, Table, TableColumn};

@@ -11,8 +11,8 @@ use siltstone_core::ReadScope;
 use siltstone_format::manifest::Manifest;
 use siltstone_query::names::{built_in_field, unknown_field_hint};
 use siltstone_query::{
-    Expr, Field, MissingFields, NameSyntax, Number, Predicate, QuantityKind, QuantityRange, Query,
-    StagedCondition, Text, TimeRange, similar_name, unknown_namespace_hint,
+    EntryField, Expr, Field, MissingFields, NameSyntax, Number, Predicate, QuantityKind, QuantityRange,
+    Query, StagedCondition, Text, TimeRange, similar_name, unknown_namespace_hint,
 };
 use std::collections::BTreeSet;
 use std::ops::Bound;
@@ -73,14 +73,20 @@ impl ParsedQuery {
         Ok(resolved)
     }
 
-    /// Replaces the aliases that no entry has, and adds the results of subqueries.
+    /// Replaces aliases, and adds the results of subqueries.
     pub(super) fn bind(
         &self,
         views: &[NamespaceView],
         plans: &PlanCache,
         results: Vec<Vec<String>>,
     ) -> Result<Self, QueryError> {
-        let aliases = plans.missing_fields(views, self.range, self.query.aliases().collect())?;
+        let names = BTreeSet::from_iter(self.query.aliases());
+        let missing = plans.missing_fields(views, self.range, names.clone())?;
+        let mut aliases = Vec::new();
+        for name in names {
+            let meant = query::field_of_alias(views, self.range, name, missing.contains(name))?;
+            aliases.extend(meant.map(|field| (name.to_owned(), field)));
+        }
         let is_complete = aliases.is_empty() && results.is_empty();
         Ok(if is_complete {
             self.clone()
@@ -107,7 +113,7 @@ impl ParsedQuery {
         Ok(missing.iter().take(HINTS_MAX).map(|name| unknown_field_hint(name, &known)).collect())
     }
 
-    /// Returns hints for names such as `msg` that are not aliases, although only some entries have the field.
+    /// Returns hints for names such as `time` that are not aliases, although only some entries have them.
     fn hints_of_aliases(
         &self,
         views: &[NamespaceView],
@@ -121,7 +127,7 @@ impl ParsedQuery {
         let mut hints = Vec::new();
         for name in names.into_iter().filter(|name| !aliases.contains(*name)) {
             let absent = Expr::Not(Expr::Field(Field::Attribute(name.to_owned()), Predicate::Exists).into());
-            if let Some(built_in) = built_in_field(name)
+            if let Some(built_in) = built_in_field(name).filter(|field| *field != EntryField::Body)
                 && !query::probe(views, query::hint_range(views, self.range), vec![absent], &|_| true)?
                     .is_empty()
             {
@@ -131,18 +137,43 @@ impl ParsedQuery {
         Ok(hints)
     }
 
-    /// Returns a hint for a term such as `status=500`, which is text although the field exists. `status:` is
-    /// common in sentences, so it is checked separately.
+    /// Returns a hint for a term such as `status = 500`, which is text although the field exists. `status:`
+    /// is common in sentences, so it is checked separately.
     fn hint_for_text(&self, views: &[NamespaceView], of_colons: bool) -> Result<Option<String>, QueryError> {
         let used = self.query.names.iter().filter(|used| used.written == NameSyntax::AsText);
         let terms = used.map(|used| (used, &self.query.text[used.span.start..used.span.end]));
         for (used, text) in terms.filter(|(_, text)| text.ends_with(':') == of_colons).take(HINTS_MAX) {
             let sample = query::hint_range(views, self.range.intersect(&self.query.expr.time_bounds()));
             if used.is_read() || query::has_field(views, sample, &used.name)? {
-                let value = text.split_once('=').map_or("value", |(_, value)| value.trim_start_matches('='));
+                let value = text.split_once('=').map(|(_, value)| value.trim_matches(['=', ',', ';']));
+                let value = value.filter(|value| !value.is_empty()).unwrap_or("value");
                 return Ok(Some(format!(
                     "{text} is treated as text; to match the field, write {}:{value}",
                     used.name
+                )));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Returns a hint for `where want != have` if `have` is a field, and never the value of `want`.
+    fn hint_for_value(&self, views: &[NamespaceView]) -> Result<Option<String>, QueryError> {
+        let used = self.query.names.iter().filter(|used| used.written == NameSyntax::AsValue);
+        for name in used.take(HINTS_MAX).map(|used| &used.name) {
+            let is_comparison = |clause: &&Expr| match clause {
+                Expr::Field(_, Predicate::Equals(literal)) => literal.text == *name,
+                _ => false,
+            };
+            let comparisons =
+                Vec::from_iter(self.query.expr.clauses().into_iter().filter(is_comparison).cloned());
+            let sample = query::hint_range(views, self.range);
+            if !comparisons.is_empty()
+                && query::has_field(views, sample, name)?
+                && query::probe(views, sample, comparisons, &|_| true)?.is_empty()
+            {
+                return Ok(Some(format!(
+                    "{name} is compared as a word: write field(\"{name}\") for the field, or \
+                     \"{name}\" for the word"
                 )));
             }
         }
@@ -164,6 +195,7 @@ impl ParsedQuery {
             ));
         }
         hints.extend(self.hint_for_text(views, false)?);
+        hints.extend(self.hint_for_value(views)?);
         hints.extend(self.hints_of_stages(views, plans, false)?);
         hints.truncate(HINTS_MAX);
         Ok(ResolvedQuery {
@@ -173,31 +205,34 @@ impl ParsedQuery {
         })
     }
 
-    /// Resolves the query of a delete. A missing field is never text: a delete may remove the last entries
-    /// that have it, and may be repeated. An unquoted value matches only whole values, because shells remove
-    /// quotes.
+    /// Resolves the query of a delete, which rejects what a search would guess. An unquoted value matches
+    /// only whole values, because shells remove quotes.
     pub(super) fn read_strictly(
         &self,
         views: &[NamespaceView],
         plans: &PlanCache,
     ) -> Result<ResolvedQuery, QueryError> {
-        let mut missing = self.missing(views, plans)?;
-        missing.retain(|name| self.query.names.iter().any(|used| used.name == *name && !used.is_read()));
-        let is_negated = |name: &&String| {
+        let is_unknown =
+            |name: &String| self.query.names.iter().any(|used| used.name == *name && !used.is_read());
+        for name in self.missing(views, plans)?.into_iter().filter(is_unknown) {
             let is_named = |clause: &Expr| {
                 matches!(clause, Expr::Field(Field::Attribute(other), _)
-                    | Expr::FieldOrWords(Field::Attribute(other), _) if other == *name)
+                    | Expr::FieldOrWords(Field::Attribute(other), _) if *other == name)
             };
-            negates(&self.query.expr, &is_named, false)
-        };
-        if let Some(name) = missing.iter().find(is_negated) {
-            return Err(QueryError::NegatedMissingField { name: name.clone() });
+            // A delete that failed may have hidden the last entries with the field, and must be repeatable.
+            let is_repeated = !negates(&self.query.expr, &is_named, false)
+                && views.iter().any(NamespaceView::awaits_purge)
+                && query::unpurged_field_names(views, self.range)?.contains(&name);
+            if !is_repeated {
+                return Err(QueryError::UnknownField { name });
+            }
         }
-        let of_missing = missing.iter().map(|name| {
-            format!("no entry has a field {name}; to delete by text, put the term in double quotes")
-        });
-        let of_query = self.query.hints.iter().map(|hint| hint.text.clone());
-        let hints = of_query.chain(of_missing).chain(self.hint_about_words(views)?).take(HINTS_MAX).collect();
+        if let Some(reason) =
+            self.hint_for_value(views)?.or(query::tag_hint(views, self.range, &self.query.text)?)
+        {
+            return Err(QueryError::Ambiguous { reason });
+        }
+        let hints = Vec::from_iter(self.hint_about_words(views)?);
         let expr = self.query.expr.with_whole_values();
         if negates(&self.query.expr, &|clause| matches!(clause, Expr::FieldOrWords(..)), false) {
             let added =
@@ -271,7 +306,9 @@ impl ParsedQuery {
         let (expr, range) = filter.expr.split_time();
         let range = range.intersect(&filter.range);
         let sample = query::hint_range(views, range);
-        if let Some(hint) = self.hint_for_text(views, true)? {
+        if let Some(hint) =
+            self.hint_for_text(views, true)?.or(query::tag_hint(views, range, &self.query.text)?)
+        {
             return Ok(Some(hint));
         }
         let checked = if sample == TimeRange::ALL

@@ -36,6 +36,9 @@ fn hints_of_empty_columns(
         return Ok(Vec::new());
     }
     let mut hints = parsed.hints_of_stages(views, plans, true)?;
+    if empty.is_some() {
+        hints.extend(query::tag_hint(views, parsed.range, &parsed.query.text)?);
+    }
     if let Some(column) = empty.filter(|_| hints.is_empty() && !table.rows.is_empty()) {
         let name = &table.columns[column].name;
         let is_member = table.columns[column].kind == ColumnKind::Group && name.contains('.');

@@ -119,12 +119,12 @@ impl BatchFields<'_, '_> {
             .take_while(|(index, _)| index % 128 != 127 || usage::check().is_ok());
         for (index, row) in running {
             codes[index] = match bound.evaluate(&|input| value_of(&inputs, input, row)) {
-                value if matches!(bound.operation, Operation::Amount { .. }) => {
-                    add_amount(&mut builder, &value)
-                }
                 Datum::Text(text) => {
                     self.add_bytes(text.len())?;
                     builder.add_text(&text)
+                }
+                value if matches!(bound.operation, Operation::Amount { .. }) => {
+                    add_amount(&mut builder, &value)
                 }
                 other => other.into_value().map_or(0, |value| builder.add_value(&value)),
             };

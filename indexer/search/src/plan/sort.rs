@@ -63,7 +63,10 @@ impl Sort {
         let (first, last) = (column(first_key, rows)?, state.get(self.limit.wrapping_sub(1)));
         // Most rows lose on the first key, which is decided once per distinct value.
         if let Some(bound) = last.and_then(|last| last.keys.first()).map(Cell::datum) {
-            let bound = bound.measure().map_or(bound, Datum::Measure);
+            let bound = bound
+                .measure()
+                .filter(|measure| !measure.1.is_beyond_integers())
+                .map_or(bound, Datum::Measure);
             let may_win = (0..first.code_count() as u16)
                 .map(|code| value_of(&first, code).order(&bound, first_key.is_descending).is_le());
             rows = intersection(&rows, &first.select(&rows, &may_win.collect::<Vec<_>>()));
@@ -105,13 +108,16 @@ fn value_of(column: &Column, code: u16) -> Datum<'_> {
             .text(code)
             .map_or(Datum::Null, |text| Datum::Text(text[..text.floor_char_boundary(KEY_BYTES_MAX)].into()))
     };
-    column.number(code).map_or_else(text, Datum::number)
+    match column.number(code) {
+        Some(number) if number.is_beyond_integers() => column.datum(code),
+        number => number.map_or_else(text, Datum::number),
+    }
 }
 
 /// Converts a cell to the form in which it compares fastest.
 fn shortened(cell: Cell) -> Cell {
     let Cell::Text(text) = &cell else { return cell };
-    Number::from_text(text).map_or_else(
+    Number::from_text(text).filter(|number| !number.is_beyond_integers()).map_or_else(
         || Cell::Text(text[..text.floor_char_boundary(KEY_BYTES_MAX)].to_owned()),
         Cell::of_number,
     )

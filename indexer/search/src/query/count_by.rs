@@ -1,7 +1,7 @@
 //! The most frequent values of a field, optionally over time.
 
 use super::histogram::bounds_of;
-use super::{QueryError, RowFilter, choose_step_ns, for_each_partition, has_field};
+use super::{QueryError, RowFilter, choose_step_ns, field_of_alias, for_each_partition, has_field};
 use crate::plan::Plan;
 use crate::plan::aggregate::{Aggregate, Buckets, KeyColumn};
 use crate::view::NamespaceView;
@@ -88,8 +88,10 @@ pub fn count_by(
     };
     let is_alias = field == "body" || built_in_field(field).is_some_and(|own| own != EntryField::Timestamp);
     let key = match key {
-        EntryField::Named(name) if is_alias && !has_field(views, TimeRange::ALL, &name)? => {
-            built_in_field(field).unwrap_or(EntryField::Body)
+        EntryField::Named(name) if is_alias => {
+            let is_missing = !has_field(views, TimeRange::ALL, &name)?;
+            let own = if is_missing { EntryField::Body } else { EntryField::Named(name) };
+            field_of_alias(views, filter.range, field, is_missing)?.unwrap_or(own)
         }
         key => key,
     };

@@ -6,7 +6,8 @@ use crate::plan::Plan;
 use crate::plan::count::Probe;
 use crate::plan::schema::Names;
 use crate::view::{LeafRef, NamespaceView};
-use siltstone_query::{Expr, Field, Literal, Predicate, SpanQuery, Text, TimeRange};
+use siltstone_query::names::built_in_field;
+use siltstone_query::{EntryField, Expr, Field, Literal, Predicate, SpanQuery, Text, TimeRange};
 use std::collections::BTreeSet;
 
 /// The maximum number of fields probed for a word.
@@ -40,11 +41,57 @@ pub(crate) fn has_field(views: &[NamespaceView], range: TimeRange, name: &str) -
     Ok(!probe(views, range, vec![exists], &|_| true)?.is_empty())
 }
 
+/// Returns what a name such as `msg` stands for, unless that is only the field of this name. Some senders
+/// move the message into the body and others do not, so each entry may have either.
+pub(crate) fn field_of_alias(
+    views: &[NamespaceView],
+    range: TimeRange,
+    name: &str,
+    is_missing: bool,
+) -> Result<Option<EntryField>, QueryError> {
+    let built_in = built_in_field(name);
+    if is_missing || built_in != Some(EntryField::Body) {
+        return Ok(built_in.filter(|_| is_missing));
+    }
+    let absent = Expr::Not(Expr::Field(Field::Attribute(name.to_owned()), Predicate::Exists).into());
+    let is_partial = !probe(views, range, vec![absent], &|_| true)?.is_empty();
+    Ok(is_partial.then(|| EntryField::Named(name.to_owned()).or_else(EntryField::Body)))
+}
+
+/// Returns a hint if a query names a tag that no entry has, although lines have a field of that name.
+pub(crate) fn tag_hint(
+    views: &[NamespaceView],
+    range: TimeRange,
+    query: &str,
+) -> Result<Option<String>, QueryError> {
+    for tag in [Field::Deployment, Field::Pod, Field::Container] {
+        let name = tag.to_string();
+        if !query.split([' ', ':', '(', ')', ',', '-', '!']).any(|word| word == name) {
+            continue;
+        }
+        let exists = [tag, Field::Attribute(name.clone())].map(|field| Expr::Field(field, Predicate::Exists));
+        if probe(views, hint_range(views, range), exists.into(), &|_| true)? == [1].into() {
+            return Ok(Some(format!(
+                "no entry comes from a {name}, but lines have a field of that name: write \"{name}\" in \
+                 quotes"
+            )));
+        }
+    }
+    Ok(None)
+}
+
+/// Like [`field_names`], with the names that only deleted entries have. They must not be returned (DL-1).
+pub(crate) fn unpurged_field_names(
+    views: &[NamespaceView],
+    range: TimeRange,
+) -> Result<BTreeSet<String>, QueryError> {
+    Ok(execute(views, Plan { filter: RowFilter { expr: Expr::All, range }, collector: Names::All })?.names)
+}
+
 /// Returns the names of attributes and fields in the leaves that overlap a time range. The list may be
 /// incomplete if there are very many.
 pub fn field_names(views: &[NamespaceView], range: TimeRange) -> Result<BTreeSet<String>, QueryError> {
-    let names =
-        execute(views, Plan { filter: RowFilter { expr: Expr::All, range }, collector: Names::All })?.names;
+    let names = unpurged_field_names(views, range)?;
     if !views.iter().any(NamespaceView::awaits_purge) {
         return Ok(names);
     }

@@ -41,7 +41,9 @@ pub use entry_vectors::{
 pub(crate) use entry_vectors::{StartedSearch, start_entry_vector_search};
 pub use explain::explain;
 pub use fields::{attribute_names, field_names};
-pub(crate) use fields::{has_field, hint_range, probe, suggest_replacement};
+pub(crate) use fields::{
+    field_of_alias, has_field, hint_range, probe, suggest_replacement, tag_hint, unpurged_field_names,
+};
 pub use groups::extent;
 pub(crate) use groups::{count_groups, for_each_partition};
 pub(crate) use histogram::bounds_of;

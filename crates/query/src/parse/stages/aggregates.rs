@@ -6,12 +6,11 @@ use super::expression::ExpressionParser;
 use super::problem::StageProblem;
 use super::{AGGREGATES_MAX, Failure, GROUP_KEYS_MAX, check_unique};
 use crate::function::COUNT_IF;
+use crate::parse::Span;
 use crate::parse::split::closing;
-use crate::parse::{Hint, Span};
 use crate::pipeline::{Aggregation, EntryField, Function, GroupKey, NamedField, SortKey, Stats, TableStage};
 use crate::pipeline_text::TIME_COLUMN;
 use crate::scalar::{Operation, ScalarFunction};
-use crate::time_bucket::{BucketStep, WEEK_NS};
 use crate::value::Datum;
 
 const TOP_DEFAULT: u32 = 10;
@@ -127,10 +126,6 @@ fn group_keys(
 fn group_key(arguments: &mut StageArguments<'_>, entries: &mut EntryBuilder) -> Result<GroupKey, Failure> {
     let mut name = arguments.name("a field name")?;
     if let Some(buckets) = arguments.time_buckets(&name)? {
-        if buckets.step == BucketStep::Nanoseconds(WEEK_NS) && buckets.zone.is_none() {
-            let text = "these weeks start on Thursdays, as 1970 did: time(week) starts on Mondays".to_owned();
-            entries.filter.hints.push(Hint { span: name.span, text });
-        }
         return Ok(GroupKey::Time {
             name: arguments.alias()?.unwrap_or_else(|| TIME_COLUMN.to_owned()),
             buckets,

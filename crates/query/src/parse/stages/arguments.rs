@@ -22,6 +22,10 @@ pub(super) struct WrittenName {
 }
 
 impl WrittenName {
+    pub(super) fn quoted(text: &str, span: Span) -> Self {
+        Self { text: text.to_owned(), is_quoted: true, span, is_in_vector_search: false }
+    }
+
     pub(super) fn field(&self) -> EntryField {
         match (self.is_quoted, self.is_in_vector_search) {
             (true, _) => EntryField::Named(self.text.clone()),
@@ -211,7 +215,9 @@ impl<'a> StageArguments<'a> {
                     .ok_or_else(|| StageProblem::BadStep.at(span))?,
             ),
         };
-        let mut zone = (text == "week").then(|| ("UTC".to_owned(), span));
+        let is_weeks = matches!(step, BucketStep::Nanoseconds(step_ns) if step_ns % WEEK_NS == 0);
+        // Weeks start on Monday only in a zone.
+        let mut zone = is_weeks.then(|| ("UTC".to_owned(), span));
         let mut fill = false;
         while self.eat(",") {
             if self.keyword("fill") {

@@ -4,6 +4,7 @@ use super::Failure;
 use super::expression::{ExpressionParser, Operand, OperandType, Parsed};
 use super::problem::StageProblem;
 use crate::expr::{Literal, Number};
+use crate::number::is_long_integer;
 use crate::parse::error::{ParseProblem, Span};
 use crate::parse::hints::similar_severity;
 use crate::parse::split::closing;
@@ -149,7 +150,9 @@ impl ExpressionParser<'_, '_> {
         // Comparing a computed amount is faster and more exact without its text.
         let is_text = (comparison.is_equality() && Measure::from_text(text).is_none())
             || matches!(left.scalar.operation, Operation::Field(_) | Operation::Capture(..));
-        if left.is_name && self.is_condition && is_text {
+        // The index would round the bound.
+        let is_rounded = !comparison.is_equality() && is_long_integer(text);
+        if left.is_name && self.is_condition && is_text && !is_rounded {
             match self.scope.filter(self.arguments.cursor.text, Span { start, end: value.span.end }) {
                 None | Some(Err((ParseProblem::NotANumber { .. }, _))) => {}
                 Some(filter) => return filter.map(Some),

@@ -1,11 +1,11 @@
 //! Parses the stages that compute fields or columns: `extract`, `regexp` and `eval`.
 
-use super::arguments::StageArguments;
+use super::arguments::{StageArguments, WrittenName};
 use super::expression::{ExpressionParser, Scope};
 use super::problem::StageProblem;
 use super::{FIELDS_MAX, Failure, check_unique};
 use crate::parse::split::StageKind;
-use crate::scalar::{Extractor, Operation};
+use crate::scalar::{Extractor, Operation, ScalarFunction};
 
 /// Each computed field has a copy of its pattern in a peer's request.
 const PATTERN_BYTES_MAX: usize = 4 << 10;
@@ -33,11 +33,14 @@ pub(super) fn extract(arguments: &mut StageArguments<'_>, scope: &mut dyn Scope)
         scope.body().ok_or_else(|| arguments.expected("`from` and a column"))?
     };
     names.iter().enumerate().try_for_each(|(index, name)| {
-        scope.define(
-            (*name).to_owned(),
-            Operation::Capture(extractor.clone(), index).of([source.clone()]),
-            span,
-        )
+        let mut value = Operation::Capture(extractor.clone(), index).of([source.clone()]);
+        // Several stages may fill one field, each from lines of another form.
+        if scope.is_defined(name) {
+            let earlier = WrittenName::quoted(name, span);
+            value = Operation::Call(ScalarFunction::COALESCE)
+                .of([value, scope.operand(arguments, earlier)?.scalar]);
+        }
+        scope.define((*name).to_owned(), value, span)
     })
 }
 

@@ -7,12 +7,13 @@ use super::expression::{ExpressionParser, Scope};
 use super::problem::StageProblem;
 use super::{Failure, distance};
 use crate::expr::{Expr, Field, StagedCondition};
-use crate::names::{NameSyntax, StageName};
+use crate::names::{NameSyntax, NameUse, StageName, read_into};
 use crate::parse::error::{ParseProblem, Span};
 use crate::parse::lower::{Lowered, lower};
 use crate::parse::token::{Spanned, Token, Value};
 use crate::parse::{Hint, lexer, parser};
 use crate::pipeline::EntryField;
+use crate::reserved::{ReservedField, is_name_start};
 use crate::scalar::{Operation, Scalar};
 
 impl EntryBuilder {
@@ -112,6 +113,7 @@ impl EntryBuilder {
                 }
             }
         }
+        let values = Vec::from_iter(tokens.windows(2).filter_map(value_like_name));
         let mut lowered =
             lower(parser::parse_tokens(tokens, span.end)?, &self.options, self.filter.matchers)?;
         if let Some(distances) = &mut self.distances {
@@ -134,6 +136,7 @@ impl EntryBuilder {
         self.stage_names.pop_if(|last| {
             last.name == text[span.start..span.end].trim_matches(['*', '(', ')', ' ']) && !last.is_column
         });
+        self.filter.names.extend(values);
         if extends_filter {
             self.filter.names.extend(names);
         } else {
@@ -169,6 +172,18 @@ impl EntryBuilder {
             .map(|part| self.scalar_of(part, span))
             .collect::<Result<Vec<_>, _>>()?))
     }
+}
+
+/// Returns the right side of `want != have`.
+fn value_like_name(pair: &[Spanned]) -> Option<NameUse> {
+    let (Token::Field(left, _), Token::Value(Value::Word(right))) = (&pair[0].token, &pair[1].token) else {
+        return None;
+    };
+    // In `level = error`, the word is a severity.
+    let is_built_in = ReservedField::from_name(&left.text).or(read_into(&left.text)).is_some();
+    let is_name =
+        left.has_equals_sign && !is_built_in && !right.is_quoted && right.text.starts_with(is_name_start);
+    is_name.then(|| NameUse { name: right.text.clone(), written: NameSyntax::AsValue, span: pair[1].span })
 }
 
 fn name_of(clause: &Expr) -> Option<&str> {

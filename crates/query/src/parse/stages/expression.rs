@@ -7,6 +7,7 @@ use super::problem::StageProblem;
 use super::{FIELDS_MAX, Failure};
 use crate::expr::Number;
 use crate::matcher::LineRegex;
+use crate::number::is_long_integer;
 use crate::parse::DEPTH_MAX;
 use crate::parse::error::{ParseProblem, Span};
 use crate::parse::terms::TermCompiler;
@@ -246,6 +247,7 @@ impl<'a, 'text> ExpressionParser<'a, 'text> {
                 "null" | "true" | "false" if self.is_condition => None,
                 "null" => Some(Datum::Null),
                 "true" | "false" => Some(Datum::Bool(word == "true")),
+                _ if is_long_integer(&word) => Some(Datum::Text(word.into())),
                 _ => Measure::from_text(&word).map(Datum::Measure),
             }
         };

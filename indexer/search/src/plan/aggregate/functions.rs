@@ -7,7 +7,8 @@ use super::kinds::KindCounts;
 use super::quantiles::Quantiles;
 use crate::plan::cell::Cell;
 use serde::{Deserialize, Serialize};
-use siltstone_query::{Function, Number};
+use siltstone_query::predicate::array_elements;
+use siltstone_query::{Datum, Function, Number};
 use siltstone_segment::{Batch, Column, RowPosition, SegmentError};
 
 /// The state of a function for one group. The result must not depend on the order of values or merges.
@@ -206,8 +207,7 @@ impl<const IS_LAST: bool> Accumulator for EndValue<IS_LAST> {
 
     fn add(&mut self, value: FieldValue<'_>) {
         if self.yields_to(value.position) {
-            let other = || Cell::of_datum(value.column.datum(value.code));
-            *self = Self(value.position, value.number().map_or_else(other, Cell::of_number));
+            *self = Self(value.position, Cell::of_datum(value.column.datum(value.code)));
         }
     }
 
@@ -277,7 +277,11 @@ impl Accumulator for Quantiles {
 
 impl Accumulator for DistinctValues {
     fn add(&mut self, value: FieldValue<'_>) {
-        self.add(value.column.text(value.code).unwrap_or_default());
+        let text = value.column.text(value.code).unwrap_or_default();
+        let Some(elements) = array_elements(text) else { return self.add(text) };
+        elements.into_iter().filter_map(|element| Datum::of_value(element).into_text()).for_each(|text| {
+            self.add(&text);
+        });
     }
 
     fn merge(&mut self, other: &Self) {

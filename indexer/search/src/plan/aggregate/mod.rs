@@ -28,11 +28,11 @@ pub(crate) use pattern_series::CountPatternSeries;
 use super::computed::FieldReader;
 use super::{CACHED_STATE_BYTES_MAX, Collector, CollectorKey, LeafInput, StateMemory};
 use buckets::BatchBuckets;
-use elements::parents_of;
+use elements::{for_each_amount, parents_of};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use siltstone_core::bitmap::Block;
-use siltstone_query::{EntryField, Expr, Function, TimeBuckets, TimeRange};
+use siltstone_query::{EntryField, Expr, Function, Operation, TimeBuckets, TimeRange};
 use siltstone_runtime::cluster::encode;
 use siltstone_segment::{Batch, Column, RowPosition, SegmentError, StoredColumn};
 use std::borrow::Cow;
@@ -112,6 +112,11 @@ pub(crate) trait AggregateInput: Clone + Serialize + DeserializeOwned + Send + S
         None
     }
 
+    /// Returns the [`Operation::Amount`] that computes a value column, if one does.
+    fn amount(&self, _index: usize) -> Option<&Operation> {
+        None
+    }
+
     /// The aggregation stops once it has more series than this.
     fn series_max(&self) -> usize {
         usize::MAX
@@ -157,6 +162,11 @@ impl AggregateInput for FieldInput {
         (0..).zip(&self.keys).find_map(|(index, key)| {
             if let KeyColumn::Elements(field) = key { Some((index, field)) } else { None }
         })
+    }
+
+    fn amount(&self, index: usize) -> Option<&Operation> {
+        let EntryField::Computed(scalar) = self.values.get(index)? else { return None };
+        Some(&scalar.operation).filter(|operation| matches!(operation, Operation::Amount { .. }))
     }
 }
 
@@ -300,11 +310,14 @@ impl<I: AggregateInput> Aggregate<I> {
         state: &mut Groups,
     ) -> Result<(), SegmentError> {
         state.grow_functions(self.functions.iter().copied());
-        state
-            .functions
-            .iter_mut()
-            .zip(values)
-            .try_for_each(|(function, column)| function.get_mut().add(batch, &column, grouped))
+        for (index, (function, column)) in state.functions.iter_mut().zip(values).enumerate() {
+            let mut add = |column: &Column, rows: &[(u16, u32)]| function.get_mut().add(batch, column, rows);
+            match self.input.amount(index).filter(|_| !column.is_numeric()) {
+                Some(amount) => for_each_amount(amount, &column, grouped, &mut add)?,
+                None => add(&column, grouped)?,
+            }
+        }
+        Ok(())
     }
 }
 

@@ -64,7 +64,7 @@ pub(super) fn hints(stats: &Stats, rows: &[Row], counts: &[KindCounts], incompar
     let mut hints = Vec::new();
     for (call, counts) in stats.aggregates.iter().zip(counts).filter(|(_, counts)| counts.skipped() > 0) {
         let others = match counts.most_frequent() {
-            MeasureKind::Number => "numbers, such as text and arrays",
+            MeasureKind::Number => "numbers",
             MeasureKind::Duration => "durations",
             MeasureKind::Size => "sizes",
             MeasureKind::Time => "times",
