@@ -193,7 +193,7 @@ spec:
                     - message: an Azure container may not have . in its name
                       rule: "!has(self.account) || !self.bucket.contains('.')"
                   enabled:
-                    description: "Whether the operator takes scheduled backups, named Auto-TIME. With false, the existing ones stay until\nyou remove them. Default: true."
+                    description: "Whether the operator takes scheduled backups, named Auto-TIME. With false, the existing ones stay\nuntil you remove them. Default: true."
                     nullable: true
                     type: boolean
                   keep:

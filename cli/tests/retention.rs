@@ -1,5 +1,5 @@
 //! Retention end to end: expired entries and their stored bytes are deleted, and changing the retention
-//! requires permission.
+//! requires permission (RT-2).
 
 use crate::support::{Server, cli_with, settle, text, wait_until};
 use serde_json::Value;

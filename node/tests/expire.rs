@@ -1,4 +1,4 @@
-//! Expired entries and their bytes are removed, and other entries remain searchable.
+//! Expired entries and their bytes are removed, and other entries remain searchable (RT-2).
 
 use siltstone_access::AllowAllOnLoopback;
 use siltstone_core::{Entry, EntryVector, Incarnation};

@@ -1,4 +1,5 @@
-//! Only a user who may delete removes entries through a retention, with real RBAC and the chart's defaults.
+//! Only a user who may delete removes entries through a retention, with real RBAC and the chart's defaults
+//! (RT-2).
 
 use crate::connection::Server;
 use crate::failure::{Context, Result, ensure};

@@ -3358,7 +3358,7 @@ pub struct WriteLimit {
     /// Counts bodies, attributes and vectors. 0 means unlimited.
     #[prost(uint64, tag = "3")]
     pub bytes_per_s: u64,
-    /// retry or reject. Default: retry. Empty at the storage level.
+    /// retry, reject or drop. Default: retry. Empty at the storage level.
     #[prost(string, tag = "4")]
     pub policy: ::prost::alloc::string::String,
     /// The quota, at the storage level.

@@ -9,8 +9,8 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Backups {
-    /// Whether the operator takes scheduled backups, named Auto-TIME. With false, the existing ones stay until
-    /// you remove them. Default: true.
+    /// Whether the operator takes scheduled backups, named Auto-TIME. With false, the existing ones stay
+    /// until you remove them. Default: true.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub enabled: Option<bool>,
     /// Cron schedule in UTC (minute, hour, day, month, weekday). Default: "0 2 * * *", every day at 02:00.

@@ -34,9 +34,9 @@ const EXPIRY_INTERVAL: Duration = Duration::from_mins(10);
 pub struct UpgradeConfig {
     /// The version that this process reports and raises to. Tests lower it to keep writing older formats.
     pub version_max: StorageVersion,
-    /// How long all indexers must have supported the version, if the cluster has data. Until then, the upgrade
-    /// can be rolled back. An older indexer that is restarting holds no lease, so this must also cover the
-    /// five minutes by which Kubernetes may delay a restart.
+    /// How long all indexers must have supported the version, if the cluster has data. Until then, the
+    /// upgrade can be rolled back. An older indexer that is restarting holds no lease, so this must also
+    /// cover the five minutes by which Kubernetes may delay a restart.
     pub delay: Duration,
 }
 
