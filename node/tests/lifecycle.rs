@@ -324,8 +324,10 @@ impl PublisherLeadership for Leads {
     }
 }
 
-pub(crate) fn publisher<C: Clock>(cluster: &TestCluster<C>) -> Publisher {
+pub(crate) async fn publisher<C: Clock>(cluster: &TestCluster<C>) -> Publisher {
     let TestCluster { clock, group, store, .. } = cluster;
+    // A process does this before it starts its indexer.
+    claim_first(store.as_ref(), group.incarnation(), 0).await.unwrap();
     Publisher::new(PublishConfig::default(), store.clone(), group.clone(), clock.clone(), Arc::new(Leads))
 }
 
@@ -356,7 +358,7 @@ async fn is_whole(store: &dyn ObjectStore, manifest: &Manifest) -> bool {
 async fn backup_objects_are_retained_until_backup_is_removed() {
     let cluster = cluster();
     let indexer = cluster.start().await;
-    let mut publisher = publisher(&cluster);
+    let mut publisher = publisher(&cluster).await;
     // A pack, and a batch that is not sealed.
     indexer.write([line("shop")]).await;
     indexer.compact().await;
@@ -413,7 +415,7 @@ async fn a_superseded_group_collects_nothing() {
 async fn a_copied_backup_is_searched_without_the_original_store() {
     let cluster = cluster();
     let indexer = cluster.start().await;
-    let mut publisher = publisher(&cluster);
+    let mut publisher = publisher(&cluster).await;
     let target: Arc<dyn ObjectStore> = Arc::new(MemoryStore::new());
     for name in ["monday", "tuesday"] {
         indexer.write([line_with_vector()]).await;

@@ -514,7 +514,7 @@ async fn a_purge_after_a_restore_reaches_former_objects_once_their_backups_are_r
     let mut manifest = old.group.manifest();
     write(&predecessor, 300..310).await;
     request_backup(&*old.group, "later").await.unwrap();
-    publisher(&old).round().await.unwrap();
+    publisher(&old).await.round().await.unwrap();
     drop(predecessor);
 
     let (store, prefix) = (old.store.clone(), incarnation_prefix(manifest.incarnation));
@@ -531,7 +531,7 @@ async fn a_purge_after_a_restore_reaches_former_objects_once_their_backups_are_r
     assert_eq!(purged(&indexer).await.backups, ["later", "objects written before the last restore"]);
 
     // The backup and the grace period each retain everything.
-    let mut publisher = publisher(&cluster);
+    let mut publisher = publisher(&cluster).await;
     publisher.round().await.unwrap();
     indexer.collector().unwrap().collect(true).await.unwrap();
     drop(indexer);

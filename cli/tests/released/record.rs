@@ -56,7 +56,7 @@ async fn apply_retention(binary: &Binary, dir: &Path, server: &Process) {
     let ok = |args: &[&str]| binary.ok(dir, server.address("grpc="), args);
     import(binary, dir, server, &["expired.ndjson"]);
     settle(server).await;
-    ok(&["retention", "-n", "expired", "1y"]);
+    ok(&["retention", "-n", "expired", "1y", "--yes"]);
     ok(&["retention", "-n", "payments", "100y"]);
     settle(server).await;
     assert_eq!(
