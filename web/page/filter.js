@@ -110,7 +110,7 @@ export const toggledMeaning = (query) =>
       return parts
         .map((term) => (isNear(term) ? term.slice(5).replace(/^"|"$/g, "").replace(/\\(.)/g, "$1") : term))
         .join(" ");
-    const conditions = parts.filter((term) => !parts.some(isOr) && /^(-\S|[\w.@/-]+[:<>]\S)/.test(term));
+    const conditions = parts.filter((term) => !parts.some(isOr) && /^(-\S|[\w.@/-]+([:<>=]|!=)\S)/.test(term));
     const words = parts
       .filter((term) => !conditions.includes(term))
       .join(" ")

@@ -44,7 +44,7 @@ pub use expr::{Boost, Expr, Field, Literal, Number, Predicate, StagedCondition, 
 pub use highlight::{HIGHLIGHTS_MAX, ValueTest, highlight};
 pub use identifier::Identifier;
 pub use matcher::{CharacterSet, EDITS_MAX, LineRegex, Matcher, MatcherError, MatcherSource, MatcherState};
-pub use names::{MissingFields, NameSyntax, NameUse, similar_name, unknown_namespace_hint};
+pub use names::{MissingFields, NameSyntax, NameUse, built_in_field, similar_name, unknown_namespace_hint};
 pub use needle::Needle;
 pub use parse::{
     Hint, ParseError, ParseOptions, ParseProblem, Query, Span, StageProblem, from_stored_text, has_stages,

@@ -127,6 +127,8 @@ fn finds(expr: &Expr, line: &[String]) -> bool {
         Expr::Boost(part, _) => finds(part, line),
         // `level=error` gave the line its severity.
         Expr::Severity(..) => true,
+        // Likewise, `msg` gave it its message.
+        Expr::Regex(whole) => whole.is_match(b"dial tcp: i/o timeout"),
         // No entry has a field.
         Expr::Field(..) | Expr::FieldOrWords(..) => false,
         other => panic!("{other} is no text"),

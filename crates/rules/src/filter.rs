@@ -6,7 +6,7 @@ use siltstone_core::pattern::{PatternHash, Split, split};
 use siltstone_core::{Entry, Severity, Value};
 use siltstone_line::{is_access_field, is_timing_field, pattern_of_line};
 use siltstone_query::predicate::{has_matching_element, is_matching, parents, verbatim_text};
-use siltstone_query::{Expr, Field, ParseOptions, Predicate, Text, from_stored_text, parse};
+use siltstone_query::{Expr, Field, ParseOptions, Predicate, Text, built_in_field, from_stored_text, parse};
 
 /// An expression whose clauses know which text they require.
 pub(crate) enum Filter {
@@ -50,7 +50,16 @@ impl Filter {
         prefilter: &mut Prefilter,
         fields: &mut Vec<(String, Self)>,
     ) {
+        let is_alias = |part: &Self| {
+            matches!(part, Self::Clause(Expr::Field(Field::Attribute(name), _)
+                | Expr::FieldOrWords(Field::Attribute(name), _), _) if built_in_field(name).is_some())
+        };
         let (name, exists) = match self {
+            // `level:error` is the attribute or the severity, and entries need only the latter.
+            Self::Or(parts) if !parts.iter().all(is_alias) => {
+                let others = parts.iter().filter(|part| !is_alias(part));
+                return others.for_each(|part| part.add_negated_fields(is_negated, prefilter, fields));
+            }
             Self::And(parts) | Self::Or(parts) => {
                 return parts.iter().for_each(|part| part.add_negated_fields(is_negated, prefilter, fields));
             }

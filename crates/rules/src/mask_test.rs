@@ -165,6 +165,7 @@ fn groups_narrow_a_mask_only_if_the_rest_is_a_label() {
         (r"(Ann|Bob) Lee", "by «Ann Lee»"),
         (r"(?i)(?:pin|otp)\s*[:=]\s*(\d+)|\d+(\.\d+){3}", "PIN = «4711» from «10.0.0.1»"),
         (r"(?<mask>\d{6})\d{4}", "«555010»0123"),
+        (r"\d{9}$", "ssn «123456789»\n"),
     ] {
         check(&regex_mask(pattern), "[masked]", &[case]);
     }

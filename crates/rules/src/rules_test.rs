@@ -191,10 +191,27 @@ fn a_rule_is_suspended_until_an_entry_has_the_field_that_it_negates() {
         next.inherit_fields(&rules);
         assert_eq!(next.missing_fields(0).count(), 0);
     }
-    for (query, missing) in [("-severity:error -pod:a", &["severity", "pod"][..]), ("-(-kind:a) -word", &[])]
-    {
+    for (query, missing) in [
+        ("-severity:error -pod:a", &["severity", "pod"][..]),
+        ("-(-kind:a) -word", &[]),
+        ("-level:error -msg:audit", &["severity"]),
+    ] {
         let rules = RuleSet::new("shop", &[rule(query, RuleAction::Sample(1))]).unwrap();
         assert_eq!(Vec::from_iter(rules.missing_fields(0)), missing);
+    }
+}
+
+#[test]
+fn a_pair_compares_the_whole_message() {
+    for query in ["msg=ping", "body=ping"] {
+        let stored = siltstone_query::to_stored_text(query);
+        let rules = RuleSet::new("shop", &[rule(&stored, RuleAction::Drop)]).unwrap();
+        let keeps = |body: &str| RuleRun::new(&rules).keeps(&rules, &mut entry(body), &mut String::new(), 0);
+        assert_eq!(
+            ["ping", "ping failed", r#"a=1 msg="no ping""#].map(keeps),
+            [false, true, true],
+            "{query}"
+        );
     }
 }
 

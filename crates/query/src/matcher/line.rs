@@ -65,13 +65,19 @@ impl LineRegex {
 
     /// Returns the byte ranges of the matches in a line.
     pub fn find_iter<'a>(&'a self, line: &'a [u8]) -> impl Iterator<Item = Range<usize>> + 'a {
-        self.0.regex.find_iter(line).map(|found| found.range())
+        self.0.regex.find_iter(self.searched(line)).map(|found| found.range())
     }
 
     /// Returns the matches in a line with their groups.
     pub fn captures_iter<'a>(&'a self, line: &'a [u8]) -> impl Iterator<Item = Captures> + 'a {
         // Most lines have no match, and testing for one allocates nothing.
-        self.is_match(line).then(|| self.0.regex.captures_iter(line)).into_iter().flatten()
+        self.is_match(line).then(|| self.0.regex.captures_iter(self.searched(line))).into_iter().flatten()
+    }
+
+    /// Omits the line end if `$` may match before it.
+    fn searched<'a>(&self, line: &'a [u8]) -> &'a [u8] {
+        let short = without_line_end(line);
+        if self.0.has_end && short.len() < line.len() && self.0.regex.is_match(short) { short } else { line }
     }
 
     /// Returns the name of each group, if it has one.

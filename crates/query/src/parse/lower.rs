@@ -3,7 +3,7 @@
 use super::ast::{Ast, Clause};
 use super::error::{ParseProblem, Span};
 use super::terms::TermCompiler;
-use super::token::{Comparison, Edge, FieldName, RangeValue, Value, Word, WordForm};
+use super::token::{Comparison, Edge, FieldName, LineFunction, RangeValue, Value, Word, WordForm};
 use super::{Hint, ParseOptions, hints, near, network_of, time_range};
 use crate::display::has_words;
 use crate::expr::{Expr, Field, Literal, Number, Predicate, Text, ValueSet};
@@ -136,7 +136,7 @@ impl Lowerer<'_> {
             return Err((ParseProblem::NeedsExactValue, clause.span));
         }
         match reserved {
-            Some(ReservedField::Body) => self.text(clause, true),
+            Some(ReservedField::Body) => self.body(clause, name),
             Some(ReservedField::Near) => Err((
                 ParseProblem::NearInside { place: "OR, NOT or a group" },
                 Span { start: name.span.start, end: clause.span.end },
@@ -188,7 +188,7 @@ impl Lowerer<'_> {
                 Severity::range_of_name(&word.text).and_then(|_| severity(clause).ok())
             }
             (Some(ReservedField::Body), _) if clause.comparison == Comparison::Match => {
-                self.text(clause, true).ok()
+                self.body(clause, name).ok()
             }
             _ => None,
         };
@@ -199,6 +199,19 @@ impl Lowerer<'_> {
             // Attributes support ordering only for numbers.
             read => read,
         })
+    }
+
+    /// `msg:ok` searches the words of the body, and `msg=ok` compares all of it, as with any field.
+    fn body(&mut self, clause: &Clause, name: &FieldName) -> Result<Expr, Failure> {
+        match &clause.value {
+            Value::Word(word) if name.written == NameSyntax::Pair && clause.value.is_exact() => {
+                let end = if word.is_prefix { "" } else { "$" };
+                let whole = format!("^{}{end}", regex_syntax::escape(&word.text));
+                self.terms.line(LineFunction::Regex, &whole).map_err(|problem| (problem, clause.span))
+            }
+            _ if name.written == NameSyntax::Pair => Err((ParseProblem::NeedsExactValue, clause.span)),
+            _ => self.text(clause, true),
+        }
     }
 
     /// Lowers a full-text clause.

@@ -93,7 +93,7 @@ mod tests {
     }
 
     const TERM: &str = concat!(
-        r#"(a=|b==|pod=|level=|severity=|-c=)(1|é|warn|x\*|x\?y|"y z"|true|1,2|1,)"#,
+        r#"(a=|b==|msg=|body=|pod=|level=|severity=|-c=)(1|é|warn|x\*|x\?y|"y z"|true|1,2|1,)"#,
         r"|word|OR|\(|\)|u:in\(a=1 \| fields u\)"
     );
 
