@@ -40,6 +40,9 @@ spec:
         authorizer.group('').resource('pods').check('list').allowed() && authorizer.group('').resource('events').check('list').allowed()
       reason: Forbidden
       message: adding or changing spec.collector requires permission to list pods and events in all namespaces
+    - expression: variables.hasNoNewCollector || authorizer.group('').resource('nodes').subresource('log').check('get').allowed()
+      reason: Forbidden
+      message: adding or changing spec.collector requires permission to get nodes/log
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding

@@ -38,6 +38,12 @@ spec:
       message: >-
         adding or shortening a retention or its bounds deletes log entries, and requires permission to delete lognamespaces/entries
         in the affected namespaces; ask for a binding of the ClusterRole siltstone-delete
+    # The stored logs of the other namespaces stay subject to the default retention.
+    - expression: >-
+        variables.specs.map(spec, size(spec) == 0 ? '' : string(spec.?namespaces.?scope.orValue('All'))) != ['All', 'Own'] ||
+        authorizer.group('siltstone.dev').resource('lognamespaces').subresource('entries').check('delete').allowed()
+      reason: Forbidden
+      message: changing spec.namespaces.scope to Own requires permission to delete lognamespaces/entries in all namespaces
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
