@@ -1,5 +1,6 @@
 //! Records in the manifest when entries were discarded. Requests do not wait for it.
 
+use crate::namespace_settings::make_room;
 use parking_lot::Mutex;
 use siltstone_core::{CommitIndex, NamespaceId};
 use siltstone_format::command::Rejection;
@@ -69,7 +70,7 @@ async fn store(
         let known = manifest.discards(namespace);
         let mut all = known.clone();
         all.add_all(new);
-        if all == known {
+        if all == known || !make_room(metadata, &manifest, &key).await? {
             return Ok(());
         }
         let changed_at = manifest.settings.get(key.as_str()).map_or(CommitIndex(0), |known| known.changed_at);

@@ -21,6 +21,7 @@ mod masked_ids;
 mod memory;
 mod metrics;
 mod name_labels;
+mod namespace_settings;
 mod pending_writes;
 mod placement;
 mod push;
