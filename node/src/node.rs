@@ -27,7 +27,7 @@ pub struct Node {
     store: Arc<dyn ObjectStore>,
     store_metrics: Arc<StoreMetrics>,
     indexer: Indexer,
-    watched: Option<JoinHandle<()>>,
+    watched: JoinHandle<()>,
 }
 
 impl Node {
@@ -107,8 +107,10 @@ impl Node {
         match begun {
             Ok(indexer) => {
                 let watched = match &group {
-                    NodeMetadataGroup::Own(_) => None,
-                    NodeMetadataGroup::Remote(remote) => Some(group::watch(remote, &indexer, on_fatal)),
+                    NodeMetadataGroup::Own(_) => {
+                        tokio::spawn(crate::upgrade::publish_expiry(store.clone(), group.client(), clock))
+                    }
+                    NodeMetadataGroup::Remote(remote) => group::watch(remote, &indexer, on_fatal),
                 };
                 Ok(Self { group, store, store_metrics: options.metrics, indexer, watched })
             }
@@ -177,9 +179,7 @@ impl Node {
 
     /// Stops the roles. Acknowledged writes are already durable.
     pub async fn shutdown(self) {
-        if let Some(watched) = self.watched {
-            watched.abort();
-        }
+        self.watched.abort();
         drop(self.indexer);
         self.group.end().await;
     }

@@ -4,10 +4,13 @@
 use siltstone_core::Clock;
 use siltstone_metadata_client::MetadataClient;
 use siltstone_metadata_publish::{PublishConfig, Publisher, PublisherLeadership};
-use siltstone_runtime::cluster::back_up_for_upgrade;
+use siltstone_runtime::cluster::{back_up_for_upgrade, upgrade_backups};
 use siltstone_store::ObjectStore;
 use std::error::Error;
 use std::sync::Arc;
+use std::time::Duration;
+
+const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 
 struct OnlyMember;
 
@@ -31,4 +34,24 @@ pub(crate) async fn back_up(
             .await?;
     }
     Ok(())
+}
+
+/// Publishes once more when the backup has expired. The store would otherwise list it without its objects.
+pub(crate) async fn publish_expiry(
+    store: Arc<dyn ObjectStore>,
+    metadata: Arc<dyn MetadataClient>,
+    clock: Arc<dyn Clock>,
+) {
+    let has_backup = || upgrade_backups(&metadata.manifest()).next().is_some();
+    if !has_backup() {
+        return;
+    }
+    while has_backup() {
+        tokio::time::sleep(CHECK_INTERVAL).await;
+    }
+    let mut publisher =
+        Publisher::new(PublishConfig::default(), store, metadata, clock, Arc::new(OnlyMember));
+    while publisher.round().await.is_err() {
+        tokio::time::sleep(CHECK_INTERVAL).await;
+    }
 }

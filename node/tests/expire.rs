@@ -196,4 +196,10 @@ async fn a_shorter_retention_deletes_after_a_day_unless_it_is_undone() {
     assert_eq!(after_hours(23).await, days(4));
     assert_eq!(set("shop", "25d").await.pending, pending, "a repeat does not restart the delay");
     assert_eq!(after_hours(1).await, days(2));
+
+    set("", "forever").await;
+    set("shop", "").await;
+    assert!(set("shop", "15d").await.pending.is_some());
+    assert!(set("", "7d").await.pending.is_some(), "the default protects the namespace until then");
+    assert_eq!(after_hours(23).await, days(2));
 }

@@ -1,10 +1,12 @@
-//! What a restore must not undo when it goes back to an earlier state: deletes (AR-1), and the GPU pool's
-//! spending (BG-1).
+//! What a restore must not undo when it goes back to an earlier state: deletes (AR-1), retentions (RT-2)
+//! and the GPU pool's spending (BG-1).
 
 use crate::backups::time;
 use crate::error::CommandError;
 use siltstone_cost::budget::BUDGET_KEY;
-use siltstone_format::manifest::{DELETE_REQUESTS_MAX, DeleteRequest, Manifest, SettingRecord};
+use siltstone_format::manifest::{
+    DELETE_REQUESTS_MAX, DeleteRequest, Manifest, SettingRecord, retention_key,
+};
 use siltstone_metadata_publish::load_backup;
 use siltstone_store::ObjectStore;
 use std::io::Write;
@@ -30,7 +32,8 @@ pub(crate) async fn newest_state(
     }
 }
 
-/// Checks that `backup` has no entries that were deleted before `newest`, and gives it the newer GPU budget.
+/// Checks that `backup` has no entries that were deleted before `newest`, and gives it the newer retentions and
+/// GPU budget.
 pub(crate) fn keep_later_changes(
     backup: &mut Manifest,
     newest: &Manifest,
@@ -46,9 +49,16 @@ pub(crate) fn keep_later_changes(
     for delete in deletes {
         writeln!(out, "WILL BE UNDONE: the delete of {delete}")?;
     }
-    if let Some(budget) = newest.settings.get(BUDGET_KEY) {
-        let budget = SettingRecord { changed_at: backup.version, ..SettingRecord::clone(budget) };
-        backup.settings.insert_mut(BUDGET_KEY.into(), budget.into());
+    // A pending retention may have been undone, and would now apply immediately.
+    let retentions = backup.retentions().chain(newest.retentions()).map(|setting| setting.namespace);
+    let newer =
+        retentions.filter(|name| !may_undo_deletes || backup.retention_schedule(*name).pending.is_some());
+    for key in Vec::from_iter(newer.map(retention_key).chain([BUDGET_KEY.to_owned()])) {
+        backup.settings.remove_mut(key.as_str());
+        if let Some(setting) = newest.settings.get(key.as_str()) {
+            let setting = SettingRecord { changed_at: backup.version, ..SettingRecord::clone(setting) };
+            backup.settings.insert_mut(key.into(), setting.into());
+        }
     }
     Ok(())
 }
@@ -68,4 +78,37 @@ fn later_deletes(backup: &Manifest, newest: &Manifest) -> Vec<String> {
     let removed = backup.names.iter().filter(|(_, id)| newest.namespace(**id).is_none());
     let removed = removed.map(|(name, _)| format!("the namespace {name}"));
     removed.chain(partial.filter_map(|request| describe(request))).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use siltstone_core::CommitIndex;
+    use siltstone_format::manifest::{PendingRetention, Retention, RetentionSchedule};
+
+    fn with_retention(hours: Option<u32>, is_pending: bool) -> Manifest {
+        let pending =
+            is_pending.then_some(PendingRetention { previous: None, effective_at_ms: 1, entries: 1 });
+        let mut manifest = Manifest::default();
+        if let Some(value) = (RetentionSchedule { target: hours.map(Retention::Hours), pending }).encode() {
+            let setting =
+                SettingRecord { key: retention_key(Some("shop")), value, changed_at: CommitIndex(1) };
+            manifest.settings.insert_mut(setting.key.clone().into(), setting.into());
+        }
+        manifest
+    }
+
+    #[test]
+    fn a_restore_undoes_a_retention_only_on_request_and_revives_no_pending_one() {
+        for (in_backup, is_pending, in_newest, may_undo, expected) in [
+            (Some(99), false, Some(1), false, Some(1)),
+            (Some(99), false, Some(1), true, Some(99)),
+            (Some(1), true, None, true, None),
+        ] {
+            let mut backup = with_retention(in_backup, is_pending);
+            keep_later_changes(&mut backup, &with_retention(in_newest, false), may_undo, &mut Vec::new())
+                .unwrap();
+            assert_eq!(backup.retention_schedule(Some("shop")).target, expected.map(Retention::Hours));
+        }
+    }
 }

@@ -140,7 +140,7 @@ impl<'a> RetentionChange<'a> {
     }
 
     /// Returns an upper bound on the stored entries that are expired at a time.
-    fn expired_entries(&self, manifest: &Manifest, retention: Retention, at_ms: i64) -> u64 {
+    fn expired_entries(&self, manifest: &Manifest, retention: Retention, at_ms: i64, now_ms: i64) -> u64 {
         let Some(retention_ns) = retention.ns() else { return 0 };
         let before_ns = at_ms.saturating_mul(1_000_000).saturating_sub(retention_ns);
         match self.namespace {
@@ -148,7 +148,11 @@ impl<'a> RetentionChange<'a> {
             None => manifest
                 .namespaces
                 .values()
-                .filter(|logs| manifest.retention_schedule(Some(&logs.name)).target.is_none())
+                .filter(|logs| {
+                    // While a namespace's first retention is pending, the default still protects it.
+                    let own = manifest.retention_schedule(Some(&logs.name));
+                    own.target.is_none() || own.own_at(now_ms).is_none()
+                })
                 .map(|logs| logs.rows_before_max(before_ns))
                 .sum(),
         }
@@ -165,7 +169,7 @@ impl<'a> RetentionChange<'a> {
             return Ok((immediate, 0));
         }
         let effective_at_ms = now_ms.saturating_add(if self.is_confirmed { 0 } else { RETENTION_DELAY_MS });
-        let entries = self.expired_entries(manifest, immediate.eventual(default), effective_at_ms);
+        let entries = self.expired_entries(manifest, immediate.eventual(default), effective_at_ms, now_ms);
         // If no stored entry expires within the delay, the change can be undone as long without one.
         if self.is_confirmed || entries == 0 {
             return Ok((immediate, entries));

@@ -14,7 +14,7 @@ mod upgrade_backup;
 pub use member::Member;
 pub use message::{PeerError, PeerMethod, decode, encode};
 pub use upgrade::{StorageUpgrade, UpgradeConfig};
-pub use upgrade_backup::back_up_for_upgrade;
+pub use upgrade_backup::{back_up_for_upgrade, backups as upgrade_backups};
 
 use crate::retry_policy::RetryPolicy;
 use crate::roles::{Role, Roles};

@@ -26,6 +26,9 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 /// The longest delay after a failed raise. Metadata members may be upgraded days after the indexers.
 const RETRY_DELAY_MAX: Duration = Duration::from_secs(60);
 
+/// A member joins before it reports, which must not restart the delay. An older one stays for a whole lease.
+const REPORT_DELAY_MAX: Duration = Duration::from_secs(3);
+
 /// The interval between checks for expired backups.
 const EXPIRY_INTERVAL: Duration = Duration::from_mins(10);
 
@@ -56,6 +59,11 @@ pub struct StorageUpgrade {
     report: Option<HeldEpoch>,
     /// Since when no other member has blocked the raise.
     unblocked_at: Option<Instant>,
+    /// Since when another member has blocked it.
+    blocked_at: Option<Instant>,
+    /// Members that run without an object store cannot take backups. A leader that cannot reach its store
+    /// has no publisher either, so this stays set.
+    has_seen_publisher: bool,
     /// The last status that was logged.
     status: String,
 }
@@ -70,8 +78,17 @@ impl StorageUpgrade {
         keeper: Arc<EpochKeeper>,
         tasks: &mut JoinSet<()>,
     ) {
-        let mut upgrade =
-            Self { config, me, metadata, keeper, report: None, unblocked_at: None, status: String::new() };
+        let mut upgrade = Self {
+            config,
+            me,
+            metadata,
+            keeper,
+            report: None,
+            unblocked_at: None,
+            blocked_at: None,
+            has_seen_publisher: false,
+            status: String::new(),
+        };
         // A failure must not prevent startup. The background task retries and logs it.
         let _ = upgrade.raise_if_due().await;
         tasks.spawn(upgrade.run());
@@ -140,9 +157,8 @@ impl StorageUpgrade {
     }
 
     async fn is_backed_up(&mut self, manifest: &Manifest) -> Result<bool, BackupError> {
-        // Members that run without an object store cannot take backups.
-        let has_publisher = manifest.jobs.contains_key(PUBLISHER_JOB);
-        let is_backed_up = !has_publisher || back_up_for_upgrade(self.metadata.as_ref()).await?;
+        let takes_backups = self.has_seen_publisher || manifest.backups().next().is_some();
+        let is_backed_up = !takes_backups || back_up_for_upgrade(self.metadata.as_ref()).await?;
         if !is_backed_up {
             self.log("waiting for a backup".to_owned());
         }
@@ -150,16 +166,20 @@ impl StorageUpgrade {
     }
 
     fn is_due(&mut self, manifest: &Manifest) -> bool {
+        self.has_seen_publisher |= manifest.jobs.contains_key(PUBLISHER_JOB);
         let others = members_of(manifest).filter(|member| Some(member.id) != self.me);
         let older: Vec<_> = others
             .filter(|member| !supports(manifest, member, self.config.version_max))
             .map(|member| member.address)
             .collect();
         if !older.is_empty() {
-            self.unblocked_at = None;
+            if self.blocked_at.get_or_insert_with(Instant::now).elapsed() >= REPORT_DELAY_MAX {
+                self.unblocked_at = None;
+            }
             self.log(format!("these indexers have not reported support for it: {}", older.join(", ")));
             return false;
         }
+        self.blocked_at = None;
         let waited = self.unblocked_at.get_or_insert_with(Instant::now).elapsed();
         let is_due = self.me.is_none() || !has_older_data(manifest) || waited >= self.config.delay;
         if !is_due {

@@ -21,7 +21,8 @@ pub(super) fn has_older_data(manifest: &Manifest) -> bool {
         || (manifest.storage_version() > StorageVersion::V1 && !manifest.batches.is_empty())
 }
 
-pub(super) fn backups(manifest: &Manifest) -> impl Iterator<Item = (&str, BackupRecord)> {
+/// Lists the backups that preceded a raise, by name.
+pub fn backups(manifest: &Manifest) -> impl Iterator<Item = (&str, BackupRecord)> {
     let own = manifest.backups().filter(|(name, ..)| name.starts_with(PREFIX));
     own.filter_map(|(name, _, record)| Some((name, record.ok()?)))
 }

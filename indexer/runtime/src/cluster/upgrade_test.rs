@@ -105,6 +105,17 @@ async fn an_older_indexer_of_any_role_blocks_the_raise_even_while_it_restarts() 
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_new_indexer_does_not_restart_the_delay() {
+    let mut upgrade = UpgradingGroup::new(true);
+    upgrade.join_upgraded(1).await;
+    sleep(WAIT / 2).await;
+    let added = upgrade.join("search", 2).await;
+    sleep(MOMENT).await;
+    upgrade.start(CONFIG, Some(added)).await;
+    assert_eq!(upgrade.version_after(WAIT / 2).await, StorageVersion::NEWEST);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_report_is_renewed_and_does_not_cover_a_rollback_at_the_same_address() {
     let mut upgrade = UpgradingGroup::new(true);
     let first = upgrade.join_upgraded(1).await;
@@ -136,9 +147,10 @@ async fn a_raise_that_the_metadata_group_rejects_is_retried() {
 #[tokio::test(start_paused = true)]
 async fn the_raise_waits_for_a_backup_which_later_expires() {
     let mut upgrade = UpgradingGroup::new(true);
-    upgrade.group.register_job(PUBLISHER_JOB).await.unwrap();
+    let publisher = upgrade.group.register_job(PUBLISHER_JOB).await.unwrap();
     upgrade.join_upgraded(1).await;
     upgrade.join_upgraded(2).await;
+    upgrade.group.fence_epoch(publisher).await.unwrap();
     assert_eq!(upgrade.version_after(2 * WAIT).await, StorageVersion::V1);
 
     let manifest = upgrade.group.manifest();
