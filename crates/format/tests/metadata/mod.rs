@@ -213,12 +213,12 @@ fn snapshot_corruption_is_detected() {
 #[test]
 fn newer_version_is_rejected_with_its_number() {
     let mut bytes = sample::commands()[0].encode().unwrap();
-    bytes[4] = 6;
+    bytes[4] = 7;
     let sum = crc32c::crc32c_append(crc32c::crc32c(&bytes[..10]), &bytes[14..]);
     bytes[10..14].copy_from_slice(&sum.to_le_bytes());
     assert_eq!(
         command(&bytes),
-        Err("failed to read command: unsupported version 6; this binary reads up to version 5".to_owned())
+        Err("failed to read command: unsupported version 7; this binary reads up to version 6".to_owned())
     );
 }
 
