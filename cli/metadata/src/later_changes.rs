@@ -32,8 +32,8 @@ pub(crate) async fn newest_state(
     }
 }
 
-/// Checks that `backup` has no entries that were deleted before `newest`, and gives it the newer retentions and
-/// GPU budget.
+/// Checks that `backup` has no entries that were deleted before `newest`, and gives it the newer
+/// retentions and GPU budget.
 pub(crate) fn keep_later_changes(
     backup: &mut Manifest,
     newest: &Manifest,
