@@ -54,7 +54,7 @@ def test_each_call_logs_one_line_without_tokens_or_deleted_text(tmp_path: Path) 
         server.status(delete, TEAM, b"")
         server.status(delete, ADMIN, b"")
         server.cli("delete", "--namespace", "shop", "--since", "2026-01-01", "--yes", "hunter2")
-        server.cli("retention", "30y", "--namespace", "shop")
+        server.cli("retention", "30y", "--namespace", "shop", "--yes")
         lines = audit_lines(log, last_action="set_retention")[skipped:]
 
     summary = [
@@ -91,7 +91,7 @@ def test_each_call_logs_one_line_without_tokens_or_deleted_text(tmp_path: Path) 
     assert (deleted["api"], deleted["namespaces"], deleted["details"]["entries"]) == ("grpc", ["shop"], 1)
     assert (summary[-1], lines[-1]["details"]) == (
         ("admin", "grpc", "set_retention", "ok", "shop"),
-        {"retention": "30y", "entries": 0},
+        {"retention": "30y", "entries": 2},
     )
     assert {line["source"] for line in lines} == {"127.0.0.1"}
     assert not any(secret in log.read_text() for secret in [ADMIN, TEAM, WRONG, "hunter2"])
