@@ -79,7 +79,7 @@ def generate_namespace(options: argparse.Namespace, namespace: int, address: str
 
 
 def reads_path(options: argparse.Namespace, name: str, generator: int) -> Path:
-    return options.work / f"{name}-{generator}.ndjson"
+    return Path(options.work, f"{name}-{generator}.ndjson")
 
 
 def write_reads(options: argparse.Namespace, generator: int) -> None:

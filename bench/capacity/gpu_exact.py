@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Any
 
 import numpy as np
-import torch
+import torch  # type: ignore[import-not-found]  # Only a machine with a GPU has it.
 from shard_vectors import Halves
 from workloads import DAY_MS, LIMIT, WORKLOADS, Queries
 

@@ -194,7 +194,7 @@ def measure(count: int, folder: Path, group: str, writes: Path, options: argpars
                     check=False,
                 )
             )
-            used = [one.cpu_s() - cpu_s for one, cpu_s in zip(indexers, before)]
+            used = [one.cpu_s() - cpu_s for one, cpu_s in zip(indexers, before, strict=True)]
             query_s = max(sum(used), 0.01) / sum(step["reads"]["requests"] for step in report["steps"])
             if is_shown:
                 for step in report["steps"]:
