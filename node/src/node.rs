@@ -4,10 +4,11 @@ use crate::group::{self, NodeMetadataGroup};
 use crate::report::RunningServices;
 use crate::startup_wait::StartupWait;
 use crate::unknown;
-use crate::{CacheDirectory, Indexer, IndexerConfig};
+use crate::{CacheDirectory, Indexer, IndexerConfig, IndexerError};
 use crate::{FatalNodeError, NodeConfig, NodeError, NodeParts, Roles};
 use siltstone_core::Clock;
 use siltstone_disk::create_dir_durable;
+use siltstone_metadata_client::MetadataClientExt;
 use siltstone_metadata_client::remote::RemoteMetadata;
 use siltstone_metadata_publish::{OwnerError, claim_for, fresh_incarnation};
 use siltstone_raft::{BlockingMode, MetadataNode, NoPeers, NodeParts as MemberParts};
@@ -131,17 +132,17 @@ impl Node {
         clock: Arc<dyn Clock>,
     ) -> Result<Indexer, NodeError> {
         let metadata = group.client();
-        claim_for(store.as_ref(), &metadata.manifest(), clock.now_ms()).await.map_err(|error| {
-            match (group, error) {
-                (NodeMetadataGroup::Remote(remote), source @ OwnerError::OtherOwner { .. }) => {
-                    NodeError::GroupOwner { source, members: remote.addresses().join(",") }
-                }
-                (_, error) => error.into(),
+        // A new follower's own manifest may not have the group's data yet.
+        let manifest = metadata.linearizable_manifest().await.map_err(IndexerError::from)?;
+        claim_for(store.as_ref(), &manifest, clock.now_ms()).await.map_err(|error| match (group, error) {
+            (NodeMetadataGroup::Remote(remote), source @ OwnerError::OtherOwner { .. }) => {
+                NodeError::GroupOwner { source, members: remote.addresses().join(",") }
             }
+            (_, error) => error.into(),
         })?;
         // Check before the indexer begins new epochs, which could be confused with the lost ones.
         let unknown = unknown::lost(store.as_ref(), metadata.as_ref()).await?;
-        let version = metadata.manifest().storage_version();
+        let version = manifest.storage_version();
         if matches!(group, NodeMetadataGroup::Own(_))
             && version < config.upgrade.version_max
             && let Err(error) = crate::upgrade::back_up(store.clone(), metadata.clone(), clock.clone()).await

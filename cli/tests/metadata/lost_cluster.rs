@@ -1,7 +1,7 @@
 //! Loses every process and volume, and restores from the store alone (AR-1).
 
 use crate::support::group::{Group, cli};
-use crate::support::{Server, cli_with, eventually, retry, siltstone};
+use crate::support::{SILTSTONE, Server, cli_with, eventually, retry, siltstone};
 use siltstone_cost::budget::BUDGET_KEY;
 use siltstone_disk::RealDisk;
 use siltstone_format::command::CommandBody;
@@ -9,6 +9,7 @@ use siltstone_metadata_publish::load_backup;
 use siltstone_proto::metadata::v1 as pb;
 use siltstone_store::paths::{PathKind, kind_prefix};
 use siltstone_store::{DirectoryStore, ObjectStore, list_all};
+use siltstone_testkit_system::process;
 use std::sync::Arc;
 
 fn indexer(group: &Group, store: &str) -> Server {
@@ -146,7 +147,10 @@ async fn a_group_with_data_does_not_move_to_an_empty_store() {
 
     let data = group.dir.path().join("moved").display().to_string();
     let flags = ["--store", other, "--group", &group.addresses(), "--data", &data];
-    let output = cli_with(&[&["indexer", "--listen", "127.0.0.1:0"][..], &flags].concat(), None, None);
+    // An indexer that accepts the store would run forever.
+    let mut command = process::command("timeout");
+    let output =
+        command.args(["120", SILTSTONE, "indexer", "--listen", "127.0.0.1:0"]).args(flags).output().unwrap();
     let error = String::from_utf8_lossy(&output.stderr);
     assert!(!output.status.success() && error.contains("has none of this group's data"), "{error}");
     assert_eq!(lines(&indexer(&group, place)), ["first"]);

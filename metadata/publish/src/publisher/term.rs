@@ -56,7 +56,7 @@ impl PublisherEpoch {
         now_ms: i64,
     ) -> Result<Self, PublishError> {
         let incarnation = client.incarnation();
-        claim_for(store.as_ref(), &client.manifest(), now_ms).await?;
+        claim_for(store.as_ref(), &client.linearizable_manifest().await?, now_ms).await?;
         // Listed before registering, so that it ends before the registration.
         let archived = archive_of(store.as_ref(), incarnation).await?.pop();
         let (epoch, keeper) = (client.register_job(PUBLISHER_JOB).await?, EpochKeeper::start(client.clone()));
